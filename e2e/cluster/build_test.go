@@ -17,8 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// fakeGo is a go command that records its arguments and writes a file instead of a binary. Files in
-// its directory make it fail or hang.
+// fakeGo is a go command that records its arguments and writes a file instead
+// of a binary. Files in its directory make it fail or hang.
 type fakeGo struct{ dir string }
 
 const fakeGoScript = `#!/bin/sh
@@ -98,21 +98,25 @@ var allPackages = []string{
 func TestBuild_buildsEverythingOnce(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
+
 	for range 2 {
 		dir, err := build(t.Context(), o, allBinaries)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if want := filepath.Join(o.CacheDir, localCacheKey()); dir != want {
 			t.Errorf("got directory %s; want %s", dir, want)
 		}
 		want := []string{
-			"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok", "kwok-stages.yaml", "lock",
+			"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok",
+			"kwok-stages.yaml", "lock",
 		}
 		if diff := cmp.Diff(want, namesIn(t, dir)); diff != "" {
 			t.Errorf("files (-want +got):\n%s", diff)
 		}
 	}
+
 	if diff := cmp.Diff(allPackages, g.calls(t)); diff != "" {
 		t.Errorf("what was built (-want +got):\n%s", diff)
 	}
@@ -121,6 +125,7 @@ func TestBuild_buildsEverythingOnce(t *testing.T) {
 func TestBuild_sharesTheWorkOfConcurrentCalls(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
+
 	var all sync.WaitGroup
 	for range 6 {
 		all.Go(func() {
@@ -130,6 +135,7 @@ func TestBuild_sharesTheWorkOfConcurrentCalls(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	if diff := cmp.Diff(allPackages, g.calls(t)); diff != "" {
 		t.Errorf("what was built (-want +got):\n%s", diff)
 	}
@@ -138,6 +144,7 @@ func TestBuild_sharesTheWorkOfConcurrentCalls(t *testing.T) {
 func TestBuild_buildsOnlyMissingBinaries(t *testing.T) {
 	g := newFakeGo(t)
 	o := g.options(t)
+
 	if _, err := Build(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}
@@ -145,6 +152,7 @@ func TestBuild_buildsOnlyMissingBinaries(t *testing.T) {
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("for a small cluster (-want +got):\n%s", diff)
 	}
+
 	if _, err := build(t.Context(), o, allBinaries); err != nil {
 		t.Fatal(err)
 	}
@@ -160,6 +168,7 @@ func TestBuild_joinsKwoksStagesWithoutDelays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := os.ReadFile(filepath.Join(dir, stagesFile))
 	if err != nil {
 		t.Fatal(err)
@@ -188,11 +197,14 @@ func TestBuild_showsTheOutputOfAFailedGoCommand(t *testing.T) {
 	g.write(t, "fail", "", 0o644)
 	var output strings.Builder
 	o.Progress = &output
+
 	_, err := Build(t.Context(), o)
-	if err == nil || err.Error() != "cluster: building kube-apiserver: exit status 1" || !strings.Contains(output.String(), "syntax error") {
+	if err == nil || err.Error() != "cluster: building kube-apiserver: exit status 1" ||
+		!strings.Contains(output.String(), "syntax error") {
 		t.Errorf("got %v after %q", err, &output)
 	}
-	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
+	if diff := cmp.Diff([]string{"lock"},
+		namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
 		t.Errorf("files after a failure (-want +got):\n%s", diff)
 	}
 }
@@ -204,19 +216,25 @@ func TestBuild_continuesAfterAFailedOne(t *testing.T) {
 	if _, err := build(t.Context(), o, []binary{apiserverBinary}); err != nil {
 		t.Fatal(err)
 	}
+
 	g.write(t, "fail", "", 0o644)
 	if _, err := build(t.Context(), o, allBinaries); err == nil {
 		t.Fatal("Build returns no error, but the go command fails")
 	}
+
+	// A killed build would leave this directory behind.
 	if err := os.MkdirAll(filepath.Join(dir, "work"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Remove(filepath.Join(g.dir, "fail")); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := build(t.Context(), o, allBinaries); err != nil {
 		t.Fatal(err)
 	}
+
+	// The second package appears twice, because its first build has failed.
 	want := append([]string{allPackages[0], allPackages[1]}, allPackages[1:]...)
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("what was built (-want +got):\n%s", diff)
@@ -231,25 +249,30 @@ func TestBuild_interruptsTheGoCommandWhenItsContextEnds(t *testing.T) {
 	o := g.options(t)
 	mkfifo(t, filepath.Join(g.dir, "hang"))
 	mkfifo(t, filepath.Join(g.dir, "hung"))
+
 	cause := errors.New("cancelled by the test")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
-		if _, err := os.ReadFile(filepath.Join(g.dir, "hung")); err != nil { // until the fake go command hangs
+		// Reading the FIFO blocks until the fake go command hangs.
+		if _, err := os.ReadFile(filepath.Join(g.dir, "hung")); err != nil {
 			t.Error(err)
 		}
 		cancel(cause)
 	})
+
 	_, err := Build(ctx, o)
 	waiting.Wait()
 	if !errors.Is(err, cause) {
 		t.Errorf("got %v; want the context's cause", err)
 	}
+
 	want := []string{allPackages[0], "interrupted"}
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("what the go command saw (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"lock"}, namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
+	if diff := cmp.Diff([]string{"lock"},
+		namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
 		t.Errorf("files after an interrupt (-want +got):\n%s", diff)
 	}
 }
@@ -261,6 +284,7 @@ func TestBuild_doesNothingIfAllBinariesExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var progress bytes.Buffer
 	o.Progress, o.Go = &progress, "/nowhere/go"
 	if _, err := build(t.Context(), o, allBinaries); err != nil {
@@ -275,12 +299,14 @@ func TestBuildEnvironment_excludesVariablesThatChangeBinaries(t *testing.T) {
 	t.Setenv("GOFLAGS", "-race -tags=x")
 	t.Setenv("GOOS", "plan9")
 	t.Setenv("GOPROXY", "https://proxy.test")
+
 	env := BuildOptions{}.goCommand(t.Context(), t.TempDir()).Env
 	last := map[string]string{} // if a name occurs twice, the last value counts
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
 		last[name] = value
 	}
+
 	for name, want := range map[string]string{
 		"GOFLAGS": "-mod=readonly", "GOWORK": "off", "GOPROXY": "https://proxy.test",
 	} {

@@ -23,13 +23,16 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// These tests start a real control plane. If its binaries are not in the cache, they are built
-// first.
+// These tests start a real control plane. If its binaries are not in the cache,
+// they are built first.
 
 func TestCluster_behavesLikeARealControlPlane(t *testing.T) {
 	skipShort(t)
-	c := Start(t, Options{Nodes: 2, APIServerArgs: []string{"--feature-gates=ShardedListAndWatch=true"}})
+	c := Start(t, Options{
+		Nodes: 2, APIServerArgs: []string{"--feature-gates=ShardedListAndWatch=true"},
+	})
 	client := clientFor(t, c.Config())
+
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *Cluster, *kubernetes.Clientset)
@@ -54,6 +57,7 @@ func nodesAreThere(t *testing.T, _ *Cluster, client *kubernetes.Clientset) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := len(nodes.Items); got != 2 {
 		t.Errorf("got %d nodes; want 2", got)
 	}
@@ -69,13 +73,16 @@ func podRunsAndIsDeleted(t *testing.T, _ *Cluster, client *kubernetes.Clientset)
 	events := watched(t, func(ctx context.Context) (watch.Interface, error) {
 		return pods.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=tmp"})
 	})
+
 	if _, err := pods.Create(t.Context(), newPod("tmp"), metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	await(t, events, func(e watch.Event) bool {
 		pod := e.Object.(*corev1.Pod)
-		return pod.Status.Phase == corev1.PodRunning && pod.Spec.NodeName != "" && pod.Status.PodIP != ""
+		return pod.Status.Phase == corev1.PodRunning && pod.Spec.NodeName != "" &&
+			pod.Status.PodIP != ""
 	})
+
 	if err := pods.Delete(t.Context(), "tmp", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -89,9 +96,12 @@ func deploymentIsRolledOut(t *testing.T, _ *Cluster, client *kubernetes.Clientse
 	const replicas = 5
 	deployments := client.AppsV1().Deployments("default")
 	pods := watched(t, func(ctx context.Context) (watch.Interface, error) {
-		return client.CoreV1().Pods("default").Watch(ctx, metav1.ListOptions{LabelSelector: "app=web"})
+		return client.CoreV1().Pods("default").
+			Watch(ctx, metav1.ListOptions{LabelSelector: "app=web"})
 	})
-	if _, err := deployments.Create(t.Context(), newDeployment("web", replicas), metav1.CreateOptions{}); err != nil {
+
+	if _, err := deployments.Create(t.Context(), newDeployment("web", replicas),
+		metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	running := map[string]bool{}
@@ -102,6 +112,7 @@ func deploymentIsRolledOut(t *testing.T, _ *Cluster, client *kubernetes.Clientse
 		}
 		return len(running) == replicas
 	})
+
 	if err := deployments.Delete(t.Context(), "web", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -118,14 +129,17 @@ func namespaceIsDeleted(t *testing.T, _ *Cluster, client *kubernetes.Clientset) 
 	events := watched(t, func(ctx context.Context) (watch.Interface, error) {
 		return namespaces.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=short"})
 	})
+
 	short := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "short"}}
 	if _, err := namespaces.Create(t.Context(), short, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	inside := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "inside"}}
-	if _, err := client.CoreV1().ConfigMaps("short").Create(t.Context(), inside, metav1.CreateOptions{}); err != nil {
+	if _, err := client.CoreV1().ConfigMaps("short").
+		Create(t.Context(), inside, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := namespaces.Delete(t.Context(), "short", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -137,22 +151,32 @@ func userHasGrantedRights(t *testing.T, c *Cluster, client *kubernetes.Clientset
 		config  *rest.Config
 		subject rbacv1.Subject
 	}{
-		{configFor(t, c, "jane"), rbacv1.Subject{Kind: "User", Name: "jane", APIGroup: rbacv1.GroupName}},
-		{configFor(t, c, "joe", "devs"), rbacv1.Subject{Kind: "Group", Name: "devs", APIGroup: rbacv1.GroupName}},
+		{
+			configFor(t, c, "jane"),
+			rbacv1.Subject{Kind: "User", Name: "jane", APIGroup: rbacv1.GroupName},
+		},
+		{
+			configFor(t, c, "joe", "devs"),
+			rbacv1.Subject{Kind: "Group", Name: "devs", APIGroup: rbacv1.GroupName},
+		},
 	} {
 		user := clientFor(t, who.config)
-		if _, err := user.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
+		if _, err := user.CoreV1().Pods("default").
+			List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
 			t.Errorf("%s without rights: got %v; want forbidden", who.subject.Name, err)
 		}
 		if _, err := user.Discovery().ServerVersion(); err != nil {
 			t.Errorf("%s: discovery: %v", who.subject.Name, err)
 		}
+
 		grantView(t, client, who.subject)
 		eventually(t, func() error {
 			_, err := user.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
 			return err
 		})
-		if _, err := user.CoreV1().Pods("default").Create(t.Context(), newPod("x"), metav1.CreateOptions{}); !apierrors.IsForbidden(err) {
+
+		if _, err := user.CoreV1().Pods("default").
+			Create(t.Context(), newPod("x"), metav1.CreateOptions{}); !apierrors.IsForbidden(err) {
 			t.Errorf("%s creates a pod: got %v; want forbidden", who.subject.Name, err)
 		}
 	}
@@ -165,7 +189,8 @@ func grantView(t *testing.T, client *kubernetes.Clientset, subject rbacv1.Subjec
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "view"},
 		Subjects:   []rbacv1.Subject{subject},
 	}
-	if _, err := client.RbacV1().ClusterRoleBindings().Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
+	if _, err := client.RbacV1().ClusterRoleBindings().
+		Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -175,7 +200,8 @@ func kubeconfigLeadsToTheServer(t *testing.T, c *Cluster, _ *kubernetes.Clientse
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := clientFor(t, config).CoreV1().Secrets("kube-system").List(t.Context(), metav1.ListOptions{}); err != nil {
+	if _, err := clientFor(t, config).CoreV1().Secrets("kube-system").
+		List(t.Context(), metav1.ListOptions{}); err != nil {
 		t.Errorf("the administrator: %v", err)
 	}
 }
@@ -185,7 +211,8 @@ func serverHasPinnedVersion(t *testing.T, _ *Cluster, client *kubernetes.Clients
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := BuiltVersions().Kubernetes; got.GitVersion != want || got.Major+"."+got.Minor != "1.37" {
+	if want := BuiltVersions().Kubernetes; got.GitVersion != want ||
+		got.Major+"."+got.Minor != "1.37" {
 		t.Errorf("got %s (%s.%s); want %s (1.37)", got.GitVersion, got.Major, got.Minor, want)
 	}
 }
@@ -199,22 +226,28 @@ func featureGatesAreOn(t *testing.T, c *Cluster, _ *kubernetes.Clientset) {
 
 func restartKeepsDataAndRights(t *testing.T, c *Cluster, client *kubernetes.Clientset) {
 	grantView(t, client, rbacv1.Subject{Kind: "User", Name: "kim", APIGroup: rbacv1.GroupName})
-	note := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "note"}, Data: map[string]string{"a": "1"}}
-	written, err := client.CoreV1().ConfigMaps("default").Create(t.Context(), note, metav1.CreateOptions{})
+	note := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: "note"}, Data: map[string]string{"a": "1"},
+	}
+	written, err := client.CoreV1().ConfigMaps("default").
+		Create(t.Context(), note, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	user := clientFor(t, configFor(t, c, "kim"))
 	for range 2 {
 		if err := c.RestartAPIServer(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		// RBAC must work at once, also for users that are not administrators.
 		got, err := user.CoreV1().ConfigMaps("default").Get(t.Context(), "note", metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.UID != written.UID || got.ResourceVersion != written.ResourceVersion || got.Data["a"] != "1" {
+		if got.UID != written.UID || got.ResourceVersion != written.ResourceVersion ||
+			got.Data["a"] != "1" {
 			t.Errorf("got %v; want %v", got, written)
 		}
 	}
@@ -226,10 +259,13 @@ func TestCluster_expiresOldWatchesAfterARestart(t *testing.T) {
 	maps := clientFor(t, c.Config()).CoreV1().ConfigMaps("default")
 	create := func(name string) {
 		t.Helper()
-		if _, err := maps.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+		if _, err := maps.Create(t.Context(),
+			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}},
+			metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	for i := range 3 {
 		create(fmt.Sprintf("before-%d", i))
 	}
@@ -237,10 +273,14 @@ func TestCluster_expiresOldWatchesAfterARestart(t *testing.T) {
 	if err != nil || page.Continue == "" {
 		t.Fatalf("got token %q, %v; want a list to be continued", page.Continue, err)
 	}
+
+	// This write makes the list's resourceVersion older than the one at which
+	// the restarted server's cache begins.
 	create("after")
 	if err := c.RestartAPIServer(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
 	w, err := maps.Watch(t.Context(), metav1.ListOptions{ResourceVersion: page.ResourceVersion})
 	if err != nil {
 		t.Fatal(err)
@@ -265,6 +305,7 @@ func clientFor(t *testing.T, config *rest.Config) *kubernetes.Clientset {
 		t.Fatal(err)
 	}
 	t.Cleanup(transport.CloseIdleConnections)
+
 	client, err := kubernetes.NewForConfigAndClient(config, transport)
 	if err != nil {
 		t.Fatal(err)
@@ -283,6 +324,7 @@ func get(t *testing.T, config *rest.Config, url string) string {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	body, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %s, %v", url, response.Status, err)
@@ -344,7 +386,9 @@ func newDeployment(name string, replicas int32) *appsv1.Deployment {
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: podSpec()},
+			Template: corev1.PodTemplateSpec{
+				ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: podSpec(),
+			},
 		},
 	}
 }
@@ -353,6 +397,7 @@ func TestNew_showsTheLogAndLeavesNothingAfterAFailure(t *testing.T) {
 	skipShort(t)
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
+
 	_, err := New(t.Context(), Options{APIServerArgs: []string{"--no-such-flag=1"}})
 	if err == nil || !strings.Contains(err.Error(), "unknown flag: --no-such-flag") {
 		t.Errorf("got %v; want the API server's log", err)

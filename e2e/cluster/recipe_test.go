@@ -22,6 +22,7 @@ func TestCacheKey_hasVersionsAndPlatform(t *testing.T) {
 	if !want.MatchString(got) {
 		t.Errorf("got key %q; want it to match %s", got, want)
 	}
+
 	if again := cacheKey(recipes, "linux", "amd64"); again != got {
 		t.Errorf("got another key, %q, of the same recipe; want %q", again, got)
 	}
@@ -29,7 +30,9 @@ func TestCacheKey_hasVersionsAndPlatform(t *testing.T) {
 
 func TestCacheKey_differsBetweenPlatforms(t *testing.T) {
 	keys := map[string]bool{}
-	for _, platform := range [][2]string{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "arm64"}, {"darwin", "amd64"}} {
+	for _, platform := range [][2]string{
+		{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "arm64"}, {"darwin", "amd64"},
+	} {
 		keys[cacheKey(recipes, platform[0], platform[1])] = true
 	}
 	if len(keys) != 4 {
@@ -45,6 +48,7 @@ func TestCacheKey_changesWithTheRecipe(t *testing.T) {
 		if cacheKey(changed, "linux", "amd64") == key {
 			t.Errorf("%s: a changed byte does not change the key", name)
 		}
+
 		renamed := copyRecipes(t)
 		renamed[name+".old"] = renamed[name]
 		delete(renamed, name)
@@ -71,13 +75,16 @@ func TestRecipe_pinsWhatItRequires(t *testing.T) {
 	for _, b := range allBinaries {
 		sums := string(mustRead(recipes, path.Join("recipe", b.recipe, "go.sum.txt")))
 		mod := string(mustRead(recipes, path.Join("recipe", b.recipe, "go.mod.txt")))
-		for _, required := range regexp.MustCompile(`(?m)^(?:require)?\s+(\S+ v\S+)`).FindAllStringSubmatch(mod, -1) {
+		for _, required := range regexp.MustCompile(`(?m)^(?:require)?\s+(\S+ v\S+)`).
+			FindAllStringSubmatch(mod, -1) {
 			replaced := regexp.MustCompile(`(?m)^(?:replace |\t)` + regexp.QuoteMeta(strings.Fields(required[1])[0]) + ` => (\S+ v\S+)$`)
 			pinned := required[1]
 			if r := replaced.FindStringSubmatch(mod); r != nil {
 				pinned = r[1]
 			}
-			if !strings.Contains(sums, pinned+"/go.mod h1:") && !strings.Contains(sums, pinned+" h1:") {
+
+			if !strings.Contains(sums, pinned+"/go.mod h1:") &&
+				!strings.Contains(sums, pinned+" h1:") {
 				t.Errorf("%s: go.sum does not have %s", b.recipe, pinned)
 			}
 		}
@@ -110,6 +117,7 @@ func TestWriteRecipe_writesAModule(t *testing.T) {
 		if err := writeRecipe(b.recipe, dir); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, name := range []string{"go.mod", "go.sum", "main.go"} {
 			got, err := os.ReadFile(filepath.Join(dir, name))
 			if err != nil {
