@@ -30,6 +30,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+
 	log.SetLogger(logr.Discard())
 	os.Exit(m.Run())
 }
@@ -45,11 +46,14 @@ func startTestServer(context.Context, io.Writer) (kubeconfig []byte, stop func()
 
 func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 	t.Helper()
-	r := rows.Runner{Program: must.Get(os.Executable()), Rounds: 1, StartCluster: startTestServer, Log: t.Output()}
+	r := rows.Runner{
+		Program: must.Get(os.Executable()), Rounds: 1, StartCluster: startTestServer, Log: t.Output(),
+	}
 	lines, err := r.All(t.Context(), groups, t.Output())
 	if err != nil || len(lines) != want {
 		t.Fatalf("%d rows, %v; want %d", len(lines), err, want)
 	}
+
 	for _, l := range lines {
 		if math.IsNaN(l.Peer) || math.IsNaN(l.Hark) {
 			t.Errorf("%s was not measured: %s", l.Name, l)
@@ -61,14 +65,17 @@ func measure(t *testing.T, groups []rows.Group, want int) []report.Line {
 func TestAll_measuresEveryRow(t *testing.T) {
 	// The order has its own test. Kubernetes' controllers take too long to build
 	// for each change, so `make controllers` covers them.
-	scale := rows.Scale{Pods: 1000, Idle: time.Millisecond, Resync: time.Second, Steady: time.Second / 2}
+	scale := rows.Scale{
+		Pods: 1000, Idle: time.Millisecond, Resync: time.Second, Steady: time.Second / 2,
+	}
 	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
 		return g.Name == "order" || g.Name == "dropin-kubernetes"
 	})
 	measure(t, groups, 84)
 }
 
-// These rows are in virtual time, so a test can judge them.
+// These rows are measured in virtual time, so their ratios do not depend on the
+// machine's load.
 func TestAll_showsTheGainsOfTheOrder(t *testing.T) {
 	maxRatios := map[string]float64{
 		"order-missed":     0.00379, // a reconcile within a second
@@ -117,11 +124,14 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for want, args := range map[string][]string{
-		"-rows: error parsing":     {"-rows", "("},
-		"none of dropin-relist, ":  {"-rows", "nosuch"},
-		"kubectl get pods":         {"-objects", plain},
-		"is repeated":              {"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}")},
+		"-rows: error parsing":    {"-rows", "("},
+		"none of dropin-relist, ": {"-rows", "nosuch"},
+		"kubectl get pods":        {"-objects", plain},
+		"is repeated": {
+			"-objects", writeFile(t, `{"kind":"List","items":[`+node+","+node+"]}"),
+		},
 		`unknown argument "quick"`: {"quick"},
 		"no such file":             {"-doc", filepath.Join(dir, "missing.md")},
 		report.Begin:               {"-doc", named},
@@ -131,6 +141,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 			t.Errorf("parse(%q) = %v; want %q", args, err, want)
 		}
 	}
+
 	if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(left) != 2 {
 		t.Errorf("parse created files: %v, %v", left, err)
 	}

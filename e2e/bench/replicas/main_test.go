@@ -23,11 +23,13 @@ func TestRollOut_countsTheListsOfRealProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+
 	b := &bench{out: t.Output(), leaseDuration: time.Minute}
 	lists, err := b.rollOut(t.Context(), c, job{Shards: 1, Divide: true})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if lists.full["pods"] == 0 || lists.small["pods"] == 0 || b.runs == 0 || b.overlaps > 0 {
 		t.Errorf("lists %v, %d runs, %d overlaps; want lists of both sorts, and runs without an overlap", lists, b.runs, b.overlaps)
 	}
@@ -56,8 +58,12 @@ func TestRelativeShare_isOneForAnEvenShare(t *testing.T) {
 
 func TestRuns_showOverlapsAndPauses(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(second, 0) }
-	runs := []probeRun{{"a", at(0), at(2), 1}, {"b", at(1), at(2), 2}, {"a", at(1), at(3), 2}, {"a", at(8), at(9), 1}}
-	if overlaps, pause := countOverlaps(runs), longestPause(runs, at(4)); overlaps != 1 || pause != 5*time.Second {
+	runs := []probeRun{
+		{"a", at(0), at(2), 1}, {"b", at(1), at(2), 2}, {"a", at(1), at(3), 2},
+		{"a", at(8), at(9), 1},
+	}
+	if overlaps, pause := countOverlaps(runs), longestPause(runs, at(4)); overlaps != 1 ||
+		pause != 5*time.Second {
 		t.Errorf("%d overlaps and a pause of %v; want 1 and 5s", overlaps, pause)
 	}
 }

@@ -18,6 +18,7 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s does not show the rows of e2e/bench/README.md (%v): run `go run ./e2e/bench readme .`", name, err)
@@ -33,6 +34,7 @@ func TestTemplates_nameRowsOfTheBenchmark(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		os.Expand(string(template), func(reference string) string {
 			name := strings.TrimSuffix(strings.TrimSuffix(reference, ".peer"), ".hark")
 			if titles[name] == "" {
@@ -50,6 +52,7 @@ func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
 	}
 	_, table, _ := strings.Cut(string(perf), report.Begin)
 	table, _, _ = strings.Cut(table, report.End)
+
 	titles := rows.Titles()
 	for name := range report.ParseFigures(table) {
 		if !strings.Contains(table, "| "+name+" | "+titles[name]+" |") {

@@ -13,7 +13,10 @@ func TestMedian_doesNotChangeItsSamples(t *testing.T) {
 	for _, c := range []struct {
 		samples []float64
 		want    float64
-	}{{[]float64{3}, 3}, {[]float64{9, 1, 2}, 2}, {[]float64{4, 1, 3, 2}, 2.5}, {[]float64{5, 5, 5, 1}, 5}} {
+	}{
+		{[]float64{3}, 3}, {[]float64{9, 1, 2}, 2}, {[]float64{4, 1, 3, 2}, 2.5},
+		{[]float64{5, 5, 5, 1}, 5},
+	} {
 		before := append([]float64(nil), c.samples...)
 		if got := Median(c.samples); got != c.want {
 			t.Errorf("Median(%v) = %v; want %v", before, got, c.want)
@@ -24,6 +27,7 @@ func TestMedian_doesNotChangeItsSamples(t *testing.T) {
 			}
 		}
 	}
+
 	if got := Median(nil); !math.IsNaN(got) {
 		t.Errorf("Median of nothing = %v; want NaN", got)
 	}
@@ -63,8 +67,10 @@ func TestFormat_showsValuesInAReadableSize(t *testing.T) {
 		unit  Unit
 		want  string
 	}{
-		{0.0000000512, Seconds, "51.2ns"}, {2e-3, Seconds, "2.00ms"}, {100, Seconds, "100s"}, {0, Seconds, "0.00ns"},
-		{512, Bytes, "512B"}, {2.5 * (1 << 30), Bytes, "2.50GiB"}, {3 << 20, Bytes, "3.00MiB"}, {7.654, Times, "7.65"},
+		{0.0000000512, Seconds, "51.2ns"}, {2e-3, Seconds, "2.00ms"}, {100, Seconds, "100s"},
+		{0, Seconds, "0.00ns"},
+		{512, Bytes, "512B"}, {2.5 * (1 << 30), Bytes, "2.50GiB"}, {3 << 20, Bytes, "3.00MiB"},
+		{7.654, Times, "7.65"},
 	} {
 		if got := Format(c.value, c.unit); got != c.want {
 			t.Errorf("Format(%v, %s) = %s; want %s", c.value, c.unit, got, c.want)
@@ -74,15 +80,18 @@ func TestFormat_showsValuesInAReadableSize(t *testing.T) {
 
 func TestReplaceFile_replacesOnlyTheTextBetweenTheMarkers(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "perf.md")
-	if err := os.WriteFile(name, []byte("before\n"+Begin+"\nold\n"+End+"\nafter\n"), 0o600); err != nil {
+	if err := os.WriteFile(name,
+		[]byte("before\n"+Begin+"\nold\n"+End+"\nafter\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 { // the second time changes nothing
 		if err := ReplaceFile(name, "new\n"); err != nil {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(name)
-		if want := "before\n" + Begin + "\nnew\n" + End + "\nafter\n"; err != nil || string(got) != want {
+		if want := "before\n" + Begin + "\nnew\n" + End + "\nafter\n"; err != nil ||
+			string(got) != want {
 			t.Errorf("got  %q, %v\nwant %q", got, err, want)
 		}
 	}
@@ -91,15 +100,18 @@ func TestReplaceFile_replacesOnlyTheTextBetweenTheMarkers(t *testing.T) {
 func TestReplaceFile_keepsLinksAndModes(t *testing.T) {
 	dir, others := t.TempDir(), t.TempDir()
 	name, link, old := filepath.Join(dir, "perf.md"), filepath.Join(others, "link.md"), Begin+End
-	if err := errors.Join(os.WriteFile(name, []byte(old), 0o600), os.Symlink(name, link)); err != nil {
+	if err := errors.Join(os.WriteFile(name, []byte(old), 0o600),
+		os.Symlink(name, link)); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := CheckFile(link); err != nil {
 		t.Error(err)
 	}
 	if got, err := os.ReadFile(name); err != nil || string(got) != old {
 		t.Errorf("after CheckFile the document is %q, %v", got, err)
 	}
+
 	if err := ReplaceFile(link, "new"); err != nil {
 		t.Fatal(err)
 	}
@@ -113,6 +125,7 @@ func TestReplaceFile_keepsLinksAndModes(t *testing.T) {
 	if info, err := os.Lstat(link); err != nil || info.Mode()&os.ModeSymlink == 0 {
 		t.Errorf("the link is %v, %v", info.Mode(), err)
 	}
+
 	for _, d := range []string{dir, others, filepath.Dir(others)} {
 		if rest, err := filepath.Glob(filepath.Join(d, ".*")); err != nil || len(rest) > 0 {
 			t.Errorf("temporary files are left: %s, %v", rest, err)
@@ -125,16 +138,19 @@ func TestCheckFile_rejectsDocumentsThatCannotBeReplaced(t *testing.T) {
 	if err := CheckFile(name); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("without a file: %v", err)
 	}
+
 	if err := os.WriteFile(name, []byte("no markers"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := CheckFile(name); err == nil || !strings.Contains(err.Error(), Begin) {
 		t.Errorf("without markers: %v; want their names", err)
 	}
+
 	if os.Geteuid() == 0 {
 		return // root may write all files
 	}
-	if err := errors.Join(os.WriteFile(name, []byte(Begin+End), 0o600), os.Chmod(name, 0o400)); err != nil {
+	if err := errors.Join(os.WriteFile(name, []byte(Begin+End), 0o600),
+		os.Chmod(name, 0o400)); err != nil {
 		t.Fatal(err)
 	}
 	if err := CheckFile(name); !errors.Is(err, os.ErrPermission) {
@@ -143,7 +159,9 @@ func TestCheckFile_rejectsDocumentsThatCannotBeReplaced(t *testing.T) {
 }
 
 func TestReplace_rejectsADocumentWithoutOnePairOfMarkers(t *testing.T) {
-	for _, document := range []string{"", Begin, End, End + Begin, Begin + Begin + End, Begin + End + End} {
+	for _, document := range []string{
+		"", Begin, End, End + Begin, Begin + Begin + End, Begin + End + End,
+	} {
 		if got, err := Replace([]byte(document), "new"); err == nil {
 			t.Errorf("Replace(%q) = %q; want an error", document, got)
 		}
@@ -155,13 +173,19 @@ func TestMergeFile_keepsTheOtherRows(t *testing.T) {
 		return "head\n" + Begin + "\nmachine\n\n" + Table(lines) + End + "\ntail\n"
 	}
 	name := filepath.Join(t.TempDir(), "perf.md")
-	if err := os.WriteFile(name, []byte(document(Line{Name: "a-b"}, Line{Name: "a"}, Line{Name: "z"})), 0o600); err != nil {
+	if err := os.WriteFile(name,
+		[]byte(document(Line{Name: "a-b"}, Line{Name: "a"}, Line{Name: "z"})), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := MergeFile(name, []Line{{Name: "last"}, {Name: "a", Hark: 2}, {Name: "new"}}); err != nil {
+
+	if err := MergeFile(name, []Line{
+		{Name: "last"}, {Name: "a", Hark: 2}, {Name: "new"},
+	}); err != nil {
 		t.Fatal(err)
 	}
-	want := document(Line{Name: "a-b"}, Line{Name: "a", Hark: 2}, Line{Name: "new"}, Line{Name: "z"}, Line{Name: "last"})
+
+	want := document(Line{Name: "a-b"}, Line{Name: "a", Hark: 2},
+		Line{Name: "new"}, Line{Name: "z"}, Line{Name: "last"})
 	if got, err := os.ReadFile(name); err != nil || string(got) != want {
 		t.Errorf("got %v:\n%s\nwant:\n%s", err, got, want)
 	}
