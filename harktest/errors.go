@@ -13,7 +13,7 @@ import (
 	"github.com/go-logr/logr"
 
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/support/logs"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 

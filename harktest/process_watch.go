@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest/internal/httpapi"
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // This file injects the two faults that make the cache of a controller under

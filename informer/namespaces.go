@@ -5,8 +5,8 @@ import (
 
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/opaque"
 	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/internal/support/opaque"
 )
 
 // Namespaces says which namespaces informers and controllers watch. The zero

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

@@ -7,8 +7,8 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/telemetry/keystatus"
 	"github.com/gocampus/hark/internal/workqueue"

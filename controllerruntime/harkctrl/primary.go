@@ -9,7 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/watch"
 )
 

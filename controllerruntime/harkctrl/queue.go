@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 

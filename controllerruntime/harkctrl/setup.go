@@ -17,10 +17,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // A Wrapper that is set up wrongly would silently miss changes. The checks in

@@ -9,11 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/election/membership"
-	"github.com/gocampus/hark/internal/resourcekey"
 	"github.com/gocampus/hark/internal/scope"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 

@@ -21,8 +21,8 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/opaque"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/opaque"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 

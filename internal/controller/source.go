@@ -9,7 +9,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

@@ -17,8 +17,8 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
-	"github.com/gocampus/hark/internal/chans"
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 

@@ -15,11 +15,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"

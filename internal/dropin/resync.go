@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // A resync delivers all cached objects to a handler again. As in client-go, one

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/time/rate"
 	"k8s.io/client-go/features"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"
 )

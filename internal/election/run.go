@@ -11,9 +11,9 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/election/lease"
-	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/logs"
 )
 
 // election is one period in which an Elector competes for its Leases.

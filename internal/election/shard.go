@@ -9,11 +9,11 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/election/lease"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // shard is a part of the keys, with the Lease that guards it. It connects a

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/election/membership"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // sharedTerm is a "term": a period in which the process holds the Lease of one

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/watch"

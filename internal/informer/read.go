@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -3,8 +3,8 @@ package informer
 import (
 	"context"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/scope/placement"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/scope/placement"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/watch"
 )
 

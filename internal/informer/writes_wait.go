@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // This file decides how long BeginRead blocks for a PendingWrite, which is a

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/support/logs"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"

@@ -8,11 +8,11 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/finalizer"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // Run runs this controller alone, as Manager.Run does for all. A controller's

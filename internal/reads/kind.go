@@ -8,7 +8,7 @@ import (
 
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )

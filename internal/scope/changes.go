@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // Changes collects the names of things that have changed, for one goroutine

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/logs"
-	"github.com/gocampus/hark/internal/stuck"
+	"github.com/gocampus/hark/internal/support/logs"
+	"github.com/gocampus/hark/internal/workqueue/stuck"
 )
 
 // The defaults of PoolOptions. The public package workqueue documents them too.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/stuck"
+	"github.com/gocampus/hark/internal/workqueue/stuck"
 )
 
 // worker is one goroutine of a Pool. It runs the usual loop of a controller: get

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	core "github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 )
 

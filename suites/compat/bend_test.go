@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 

@@ -27,7 +27,7 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/client/neterr"
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"

@@ -15,14 +15,15 @@ const module = "github.com/gocampus/hark"
 // "/..." also stands for the packages below it, which may import each other.
 var layers = [][]string{
 	// Small helpers and pure state machines.
-	{"internal/chans", "internal/logs", "internal/opaque", "internal/probes", "internal/sleep"},
+	{"internal/support/chans", "internal/support/logs", "internal/support/opaque"},
+	{"internal/support/probes", "internal/support/sleep"},
 	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
 	{"internal/informer/loglimit"},
 	{"internal/client/neterr", "internal/display/...", "watch"},
 
 	// The workqueue.
-	{"internal/stuck", "internal/resourcekey"},
+	{"internal/workqueue/stuck", "internal/support/resourcekey"},
 	{"internal/workqueue"},
 	{"workqueue"},
 
@@ -58,7 +59,7 @@ var layers = [][]string{
 	{"."},
 
 	// What is built on the library.
-	{"harktest/...", "internal/podgen"},
+	{"harktest/...", "internal/support/podgen"},
 	{"internal/testing/..."},
 	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
@@ -119,7 +120,7 @@ func TestImports_followTheLayers(t *testing.T) {
 				t.Errorf("%s imports %s, whose major version differs "+
 					"between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
-			case dir == "internal/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
+			case dir == "internal/support/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
 			case slices.Contains(plain, dir) &&
 				(strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)

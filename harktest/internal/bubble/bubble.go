@@ -23,7 +23,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // StallError describes a goroutine that keeps the clock of a bubble from

@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/harktest/internal/fault"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // This file carries out the injected faults that delay, fail or throttle a

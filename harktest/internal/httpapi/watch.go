@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/service"
-	"github.com/gocampus/hark/internal/chans"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // serveWatch opens a watch, and streams its events until it ends. An event

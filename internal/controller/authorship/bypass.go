@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 )

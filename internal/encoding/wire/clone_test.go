@@ -8,7 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/support/podgen"
 )
 
 // The reader overwrites its buffer with the next objects. Clones and compacted objects must not

@@ -6,10 +6,10 @@ import (
 	"io"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/watch"
 )
 

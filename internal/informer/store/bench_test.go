@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/support/podgen"
 )
 
 const benchPods = 2000

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/support/podgen"
 )
 
 // podObject returns pod number i of a generation, as read from a list.

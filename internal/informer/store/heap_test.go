@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/support/podgen"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 

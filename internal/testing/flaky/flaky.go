@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // Options configures a Network. The zero value causes no faults.

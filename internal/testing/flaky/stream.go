@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // Stream is a request that is in progress on a Network, such as a watch. A test

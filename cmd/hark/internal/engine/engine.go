@@ -25,12 +25,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/finalizer"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/resourcekey"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/resourcekey"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 

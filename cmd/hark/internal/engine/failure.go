@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )

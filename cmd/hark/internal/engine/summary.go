@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/resourcekey"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 )
 

@@ -17,7 +17,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer/listwatch"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/kube"
 )
 

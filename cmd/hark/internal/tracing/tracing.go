@@ -16,7 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/gocampus/hark/internal/opaque"
+	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	spans "github.com/gocampus/hark/observe/tracing"
 )

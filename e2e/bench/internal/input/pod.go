@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/gocampus/hark/internal/podgen"
+	"github.com/gocampus/hark/internal/support/podgen"
 )
 
 // A pod is generated in the stages that it passes in a cluster. Its controller

@@ -14,8 +14,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/opaque"
-	"github.com/gocampus/hark/internal/probes"
+	"github.com/gocampus/hark/internal/support/opaque"
+	"github.com/gocampus/hark/internal/support/probes"
 	"github.com/gocampus/hark/observe/metrics"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/sleep"
+	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/chans"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/logs"
+	"github.com/gocampus/hark/internal/support/logs"
 )
 
 const (
