@@ -172,10 +172,10 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 	select {
 	case <-ended:
 	case <-ctx.Done():
-		if items := p.RunningItems(); len(items) > 0 && p.options.DrainTimeout > 0 {
-			p.options.Logger.Info("shutting down; waiting for running work",
-				"items", items, "timeout", p.options.DrainTimeout)
-		}
+		// A blocked log must not delay the interruption below.
+		var logging sync.WaitGroup
+		logging.Go(p.logDrain)
+		defer logging.Wait()
 	}
 
 	// Let the current runs finish, then interrupt them, and at last give up on
@@ -187,6 +187,14 @@ func (p *Pool[T]) Run(ctx context.Context) error {
 		}
 	}
 	return p.drainError()
+}
+
+// logDrain says what a shutdown waits for, if anything.
+func (p *Pool[T]) logDrain() {
+	if running := p.RunningItems(); len(running) > 0 && p.options.DrainTimeout > 0 {
+		p.options.Logger.Info("shutting down; waiting for running work",
+			"count", len(running), "oldest", running[0], "timeout", p.options.DrainTimeout)
+	}
 }
 
 // waitForClose waits until c is closed. It returns false if limit passes first.
