@@ -2,6 +2,7 @@ package redact
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -24,31 +25,36 @@ func Text(text string, secrets ...map[string]any) string { return TextFunc(secre
 // when it is first needed, so the secrets must not be modified afterwards. It
 // is safe for concurrent use.
 func TextFunc(secrets ...map[string]any) func(text string) string {
-	if sizeOfValues(secrets) > maxValueBytes {
-		return withhold
-	}
-
-	search := sync.OnceValue(func() *patterns {
-		var values []string
-		for _, secret := range secrets {
-			values = append(values, encodedAndDecodedValues(secret)...)
-			for _, earlier := range copiesInAnnotations(secret) {
-				values = append(values, encodedAndDecodedValues(earlier)...)
-			}
-		}
-		return patternsOf(values)
-	})
+	prepared := sync.OnceValue(func() func(string) string { return prepareSearch(secrets) })
 	return func(text string) string {
 		if len(text) < shortestLeak {
 			return text
 		}
-		return search().maskMatches(text)
+		return prepared()(text)
 	}
+}
+
+// prepareSearch returns a function that masks the current and earlier values of
+// the secrets, or withhold if those are too large.
+func prepareSearch(secrets []map[string]any) func(text string) string {
+	versions := slices.Clone(secrets)
+	for _, secret := range secrets {
+		versions = append(versions, copiesInAnnotations(secret)...)
+	}
+	if sizeOfValues(versions) > maxValueBytes {
+		return withhold
+	}
+
+	var values []string
+	for _, version := range versions {
+		values = append(values, encodedAndDecodedValues(version)...)
+	}
+	return patternsOf(values).maskMatches
 }
 
 // copiesInAnnotations returns the JSON objects in a Secret's annotations. kubectl
 // and other tools keep the manifest there that they applied last, whose values
-// may differ from the current ones. The server limits annotations to 256 KiB.
+// may differ from the current ones.
 func copiesInAnnotations(secret map[string]any) (copies []map[string]any) {
 	metadata, _ := secret["metadata"].(map[string]any)
 	annotations, _ := metadata["annotations"].(map[string]any)
@@ -81,13 +87,9 @@ func sizeOfValues(secrets []map[string]any) (size int) {
 	return size
 }
 
-// withhold replaces a text by Withheld, unless it is too short to contain a
-// value that would be searched for. It keeps a final newline, so that a
+// withhold replaces a text by Withheld. It keeps a final newline, so that a
 // withheld line of output does not run into the next one.
 func withhold(text string) string {
-	if len(text) < shortestLeak {
-		return text
-	}
 	if strings.HasSuffix(text, "\n") {
 		return Withheld + "\n"
 	}
