@@ -146,7 +146,8 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 
 	kinds, _, err := c.scheme.ObjectKinds(known)
 	if err != nil {
-		err = fmt.Errorf("kube: the kind of %T is not known; %s: %w", object, adviceOnGVK, err)
+		err = fmt.Errorf("kube: the kind of %T is not known; add it to kube.Options.Scheme, or %s: %w",
+			object, adviceOnGVK, err)
 		return schema.GroupVersionKind{}, err
 	}
 
