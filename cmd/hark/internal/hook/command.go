@@ -100,7 +100,7 @@ var filters = map[string]map[string]int{
 	"jq":   jqOptions,
 	"gojq": jqOptions,
 	"jaq":  jqOptions,
-	"yq":   {"e": 0, "eval": 0, "ea": 0, "eval-all": 0, "-o": 1, "-p": 1, "-I": 1, "--arg": 2},
+	"yq":   yqOptions,
 	"awk":  awkOptions,
 	"gawk": awkOptions,
 	"mawk": awkOptions,
@@ -108,9 +108,14 @@ var filters = map[string]map[string]int{
 
 var (
 	jqOptions = map[string]int{
-		"--arg": 2, "--argjson": 2, "--slurpfile": 2, "--rawfile": 2, "--indent": 1, "-L": 1,
+		"--arg": 2, "--argjson": 2, "--slurpfile": 2, "--rawfile": 2,
+		"--indent": 1, "-L": 1, "--library-path": 1,
 	}
-	awkOptions = map[string]int{"-v": 1, "-F": 1}
+	yqOptions = map[string]int{
+		"e": 0, "eval": 0, "ea": 0, "eval-all": 0, "--arg": 2,
+		"-o": 1, "--output-format": 1, "-p": 1, "--input-format": 1, "-I": 1, "--indent": 1,
+	}
+	awkOptions = map[string]int{"-v": 1, "--assign": 1, "-F": 1, "--field-separator": 1, "-i": 1}
 )
 
 // firstOperand returns the first argument that is neither an option nor the value

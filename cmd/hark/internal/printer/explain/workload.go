@@ -164,7 +164,8 @@ func (e *explanation) describeRollout() {
 
 // isRestart reports whether the change looks like "kubectl rollout restart",
 // which only sets an annotation of the template to the current time. An undo may
-// change that annotation too, but to an earlier time or along with the pod's spec.
+// change that annotation too, but usually to an earlier time, or along with the
+// pod's spec.
 func (e *explanation) isRestart() bool {
 	inPodSpec := func(c diff.Change) bool { return strings.HasPrefix(c.Path, "spec.template.spec") }
 	return restartedAt(e.now).After(restartedAt(e.old)) && !slices.ContainsFunc(e.changes, inPodSpec)
