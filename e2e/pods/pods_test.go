@@ -37,7 +37,10 @@ func TestManifest_runsTheScriptsOfEachRevision(t *testing.T) {
 	j.awaitRun("good")
 
 	t.Log("a failover")
+	standby := j.kubectl("get", "pods", "--field-selector", "metadata.name!="+j.leader(),
+		"-o", "jsonpath={.items[0].metadata.name}")
 	j.kubectl("delete", "pod", j.leader())
+	j.await(standby, j.leader)
 	j.awaitRun("good")
 
 	t.Log("a harmful script, and its undo")
