@@ -18,8 +18,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/kube/internal/bounded"
-	"github.com/gocampus/hark/watch"
 )
 
 // discoveryCache asks the API server which kinds it serves, for a Client. It is
@@ -308,10 +308,10 @@ var discoveryRequest = connection.Request{Verb: "discover", What: "what the serv
 var errNoGroups = errors.New("the server serves no API group")
 
 // discoveryError returns the error for a failed discovery.
-func discoveryError(err error) *watch.Error {
+func discoveryError(err error) *watcherr.Error {
 	if long, ok := errors.AsType[*bounded.TooLongError](err); ok {
-		return &watch.Error{
-			Type:    watch.ErrorMalformed,
+		return &watcherr.Error{
+			Type:    watcherr.Malformed,
 			Message: discoveryRequest.String() + ": " + long.Error() + "; is this an API server?",
 			Err:     long,
 		}

@@ -10,31 +10,30 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-
-	"github.com/gocampus/hark/watch"
 )
 
 func TestClientGoErrors_haveTheSameKinds(t *testing.T) {
 	pods := schema.GroupResource{Resource: "pods"}
 	for _, tc := range []struct {
 		err  error
-		want watch.ErrorType
+		want watcherr.Type
 	}{
-		{apierrors.NewForbidden(pods, "", errors.New("no")), watch.ErrorForbidden},
-		{apierrors.NewUnauthorized("who?"), watch.ErrorUnauthorized},
-		{apierrors.NewResourceExpired("old"), watch.ErrorExpired},
-		{apierrors.NewTooManyRequests("slowly", 9), watch.ErrorTooManyRequests},
-		{fmt.Errorf("wrapped: %w", apierrors.NewNotFound(pods, "x")), watch.ErrorNotFound},
-		{syscall.ECONNRESET, watch.ErrorUnavailable},
+		{apierrors.NewForbidden(pods, "", errors.New("no")), watcherr.Forbidden},
+		{apierrors.NewUnauthorized("who?"), watcherr.Unauthorized},
+		{apierrors.NewResourceExpired("old"), watcherr.Expired},
+		{apierrors.NewTooManyRequests("slowly", 9), watcherr.TooManyRequests},
+		{fmt.Errorf("wrapped: %w", apierrors.NewNotFound(pods, "x")), watcherr.NotFound},
+		{syscall.ECONNRESET, watcherr.Unavailable},
 	} {
 		got := discoveryError(tc.err)
 		if got.Type != tc.want || !errors.Is(got, tc.err) {
 			t.Errorf("%v: %s; want %s", tc.err, got.Type, tc.want)
 		}
-		if wait := got.RetryAfter; tc.want == watch.ErrorTooManyRequests && wait != 9*time.Second {
+		if wait := got.RetryAfter; tc.want == watcherr.TooManyRequests && wait != 9*time.Second {
 			t.Errorf("RetryAfter is %s; want 9s", wait)
 		}
 	}

@@ -102,7 +102,7 @@ func (e *NoKindError) Unwrap() error { return e.Err }
 //
 // The Client asks the server for all its kinds once, and keeps the result. For
 // an unknown name it asks again, if the result is older than
-// Options.RediscoverInterval. The error is a *NoKindError, a *watch.Error if
+// Options.RediscoverInterval. The error is a *NoKindError, the reason why
 // discovery has failed, or the cause of ctx.
 func (c *Client) Resolve(ctx context.Context, arg string) (Kind, error) {
 	return c.discovery.findKind(ctx, func(result *discoveryResult) (Kind, error) {

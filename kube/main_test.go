@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -73,12 +73,12 @@ func answer(code int, contentType, body string) *http.Response {
 	}
 }
 
-// watchError fails the test unless err is a *watch.Error.
-func watchError(t testing.TB, err error) *watch.Error {
+// watchError fails the test unless err is a *watcherr.Error.
+func watchError(t testing.TB, err error) *watcherr.Error {
 	t.Helper()
-	e, ok := err.(*watch.Error)
+	e, ok := err.(*watcherr.Error)
 	if !ok {
-		t.Fatalf("the error is %T (%v); want a *watch.Error", err, err)
+		t.Fatalf("the error is %T (%v); want a *watcherr.Error", err, err)
 	}
 	return e
 }

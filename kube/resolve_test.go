@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 // apiServer answers discovery without aggregation, so each group version takes
@@ -298,10 +298,10 @@ func TestResolve_findsOtherKindsIfOneGroupFails(t *testing.T) {
 func TestResolve_triesAgainAfterAFailedDiscovery(t *testing.T) {
 	server := newAPIServer()
 	client := server.client(t)
-	for code, want := range map[int]watch.ErrorType{
-		http.StatusForbidden:           watch.ErrorForbidden,
-		http.StatusUnauthorized:        watch.ErrorUnauthorized,
-		http.StatusInternalServerError: watch.ErrorUnavailable,
+	for code, want := range map[int]watcherr.Type{
+		http.StatusForbidden:           watcherr.Forbidden,
+		http.StatusUnauthorized:        watcherr.Unauthorized,
+		http.StatusInternalServerError: watcherr.Unavailable,
 	} {
 		server.set(func() { server.broken["/apis"] = code })
 		_, err := client.Resolve(t.Context(), "pods")
@@ -401,7 +401,7 @@ func TestResolve_limitsTheSizeOfDiscovery(t *testing.T) {
 
 	_, err := client.Resolve(t.Context(), "pods")
 	want := "discover what the server serves: an answer over the limit of 16 MiB; is this an API server?"
-	if e := watchError(t, err); e.Type != watch.ErrorMalformed || e.Message != want {
+	if e := watchError(t, err); e.Type != watcherr.Malformed || e.Message != want {
 		t.Errorf("the error is %s, %q; want %q", e.Type, e.Message, want)
 	}
 	if read := 200<<20 - body.N; read > 20<<20 {

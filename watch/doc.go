@@ -1,7 +1,7 @@
 // Package watch defines the types that informers, event handlers and
 // controllers have in common. A [Key] identifies an object, and [EventType] and
-// [Cause] describe an event. [Error] reports a failed list or watch request,
-// and [NotYetError] reports a read that the cache cannot answer yet.
+// [Cause] describe an event. [NotYetError] reports a read that the cache cannot
+// answer yet.
 //
 // The watch protocol is described in
 // https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes.

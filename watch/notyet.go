@@ -19,7 +19,7 @@ type NotYetError struct {
 	// Failure is why the cache's list or watch fails, or nil. Unwrap does not
 	// return it, because it is not about the object that was read: a 404 for the
 	// kind must not be mistaken for a missing object.
-	Failure *Error
+	Failure error
 	// Done is closed when the read is worth repeating.
 	Done <-chan struct{}
 }

@@ -26,13 +26,13 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	untyped "github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 type hasStatus interface{ Status() untyped.Status }
@@ -223,7 +223,7 @@ func TestCache_failsWhileAnObjectCannotBeDecoded(t *testing.T) {
 		for n := 0; n < 30 && !w.isStock; n++ {
 			s := i.(hasStatus).Status().Reflector
 			if !s.Stale || !strings.Contains(fmt.Sprint(s.Reason), "default/bad") ||
-				s.Reason.Type != watch.ErrorMalformed {
+				s.Reason.Type != watcherr.Malformed {
 				w.Fatalf("the status is %+v; want it stale, with the name of the object", s)
 			}
 			w.pass(10 * time.Second)

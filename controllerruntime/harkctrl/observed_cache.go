@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
@@ -186,13 +187,13 @@ func (c *harkCache) recordAttempt(gvk schema.GroupVersionKind, err error) {
 
 // reasonOf translates an error of GetInformer into the form in which a
 // reflector reports why it fails.
-func reasonOf(err error) *watch.Error {
-	reason := &watch.Error{Type: watch.ErrorUnavailable, Err: err}
+func reasonOf(err error) *watcherr.Error {
+	reason := &watcherr.Error{Type: watcherr.Unavailable, Err: err}
 	if refusal, ok := errors.AsType[*apierrors.StatusError](err); ok {
 		reason.Code = int(refusal.ErrStatus.Code)
 	}
 	if meta.IsNoMatchError(err) {
-		reason.Type = watch.ErrorNotFound
+		reason.Type = watcherr.NotFound
 	}
 	return reason
 }

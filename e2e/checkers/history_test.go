@@ -15,8 +15,8 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/watch"
 )
 
 // TestHistory lets many writers change a few objects, and reads them from many
@@ -215,13 +215,13 @@ func (h *historyChecker) read(r *reader, method readMethod, key hark.Key) {
 // recordReadError accepts the errors by which a cache says that it does not
 // know the answer.
 func (h *historyChecker) recordReadError(r *reader, key hark.Key, err error) {
-	failure, isFromRequest := errors.AsType[*watch.Error](err)
+	failure, isFromRequest := errors.AsType[*watcherr.Error](err)
 	switch {
 	case errors.Is(err, hark.ErrNotSynced):
 		h.amounts.increment("reads without an answer: not synced")
 	case errors.Is(err, hark.ErrOutsideSelection):
 		h.amounts.increment("reads without an answer: outside of the selection")
-	case isFromRequest && failure.Type == watch.ErrorTooManyRequests:
+	case isFromRequest && failure.Type == watcherr.TooManyRequests:
 		h.amounts.increment("reads without an answer: the request on demand was refused")
 	default:
 		h.violate("a read fails only if the answer is unknown", "%s, %s: %v", r.name, key, err)

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	k8sruntime "k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
@@ -84,7 +85,7 @@ func marshal(object k8sruntime.ProtobufMarshaller) ([]byte, error) {
 type bytesSource struct{ body io.Reader }
 
 func (s bytesSource) List(context.Context, protocol.ListOptions) (protocol.ListStream, error) {
-	return nil, &watch.Error{Type: watch.ErrorUnavailable}
+	return nil, &watcherr.Error{Type: watcherr.Unavailable}
 }
 
 func (s bytesSource) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {

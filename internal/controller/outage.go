@@ -9,9 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
-	"github.com/gocampus/hark/watch"
 )
 
 // Hark's wrappers around Reconcile, its layers, send requests of their own,
@@ -85,7 +85,7 @@ func (c *Controller) claimOutageReport() bool {
 
 // retryAfterOf returns the pause that the server asks for with an error, or 0.
 func retryAfterOf(err error) time.Duration {
-	if refusal, ok := errors.AsType[*watch.Error](err); ok {
+	if refusal, ok := errors.AsType[*watcherr.Error](err); ok {
 		return refusal.RetryAfter
 	}
 	seconds, _ := apierrors.SuggestsClientDelay(err)
@@ -97,8 +97,8 @@ func retryAfterOf(err error) time.Duration {
 // has rejected, because that concerns only one object, and should count as a
 // failure of its key.
 func IsOutage(err error) bool {
-	if failure, ok := errors.AsType[*watch.Error](err); ok {
-		return failure.Type == watch.ErrorTooManyRequests || failure.Type == watch.ErrorUnavailable
+	if failure, ok := errors.AsType[*watcherr.Error](err); ok {
+		return failure.Type == watcherr.TooManyRequests || failure.Type == watcherr.Unavailable
 	}
 	if unanswered, ok := errors.AsType[*url.Error](err); ok {
 		// A timeout may come from a slow webhook that concerns only this object.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
-	"github.com/gocampus/hark/watch"
 )
 
 // A process whose caches do not follow the server should leave the work to a
@@ -218,7 +218,7 @@ func failsFor(w informer.WatchStatus, tolerance time.Duration) bool {
 	if w.Reason == nil {
 		return false
 	}
-	return w.Reason.Type != watch.ErrorBadObject && time.Since(w.Failing) >= tolerance
+	return w.Reason.Type != watcherr.BadObject && time.Since(w.Failing) >= tolerance
 }
 
 // isMakingProgress reports whether a running list has delivered objects lately,

@@ -13,13 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file converts the status of informers into the documents of package
@@ -218,7 +218,7 @@ func setInformerState(doc *dashapi.Informer, status *telemetry.Informer) {
 // reasonDocument describes why an informer fails. An informer may have a watch
 // for each of several namespaces. If more than one of those fails, the message
 // names up to maxNamespaces of them.
-func reasonDocument(reason *watch.Error, watches []informer.WatchStatus) *dashapi.Reason {
+func reasonDocument(reason *watcherr.Error, watches []informer.WatchStatus) *dashapi.Reason {
 	message := reason.Error()
 	if namespaces := failingNamespaces(watches); len(namespaces) > 1 {
 		named := namespaces[:min(len(namespaces), maxNamespaces)]
@@ -270,19 +270,19 @@ func describeSelection(kind kube.Kind, o listwatch.Options, scope string) string
 // reason. It returns "" for errors from which an informer recovers in its
 // normal course, such as an expired resourceVersion. Each other result must be
 // listed in codesBySeverity.
-func failureState(reason *watch.Error) string {
+func failureState(reason *watcherr.Error) string {
 	switch reason.Type {
-	case watch.ErrorForbidden:
+	case watcherr.Forbidden:
 		return "forbidden"
-	case watch.ErrorUnauthorized:
+	case watcherr.Unauthorized:
 		return "unauthorized"
-	case watch.ErrorNotFound:
+	case watcherr.NotFound:
 		return "missing"
-	case watch.ErrorTooManyRequests:
+	case watcherr.TooManyRequests:
 		return "throttled"
-	case watch.ErrorMalformed:
+	case watcherr.Malformed:
 		return "undecodable"
-	case watch.ErrorUnavailable, watch.ErrorInvalid:
+	case watcherr.Unavailable, watcherr.Invalid:
 		if reason.Code >= http.StatusBadRequest {
 			return "server-error"
 		}

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/telemetry"
-	"github.com/gocampus/hark/watch"
 )
 
 func TestInformerDocument_countsAStaleCacheFromTheFirstFailure(t *testing.T) {
@@ -22,7 +22,7 @@ func TestInformerDocument_countsAStaleCacheFromTheFirstFailure(t *testing.T) {
 		Since:   now,
 		Synced:  true,
 		Stale:   true,
-		Reason:  &watch.Error{Type: watch.ErrorExpired},
+		Reason:  &watcherr.Error{Type: watcherr.Expired},
 		Failing: failing,
 	}
 

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -22,7 +23,6 @@ import (
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // SharedIndexInformer implements cache.SharedIndexInformer on top of Hark's
@@ -301,7 +301,7 @@ func (i *SharedIndexInformer) Name() string {
 // cached are reported as stale.
 func (i *SharedIndexInformer) Status() informer.Status {
 	s := i.core.Status()
-	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watch.ErrorNotFound
+	isMissing := s.Reflector.Reason != nil && s.Reflector.Reason.Type == watcherr.NotFound
 	if isMissing && s.Objects > 0 {
 		s.Reflector.Stale = true
 	}

@@ -5,9 +5,9 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/loglimit"
 	"github.com/gocampus/hark/internal/informer/reflector"
-	"github.com/gocampus/hark/watch"
 )
 
 // client-go's interfaces cannot report that a cache is stale, or that it saves
@@ -82,7 +82,7 @@ func (i *SharedIndexInformer) logStale() {
 	hasChanged := status.Stale != i.wasStale
 
 	// A missing kind is reported only once, so it could not ask the limit again.
-	isMissing := status.Reason != nil && status.Reason.Type == watch.ErrorNotFound
+	isMissing := status.Reason != nil && status.Reason.Type == watcherr.NotFound
 	isLimited := hasChanged && status.Stale && !isMissing
 	limit := i.logLimits.Load().stale
 	isLeftOut := isLimited && !limit.Admit()

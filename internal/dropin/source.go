@@ -24,12 +24,12 @@ import (
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Direct marks a ListerWatcher that sends one request for each call, and
@@ -232,7 +232,7 @@ func (s *source) failList(ctx context.Context, o protocol.ListOptions, err error
 	// to read the body itself, client-go reads the next list, which will show
 	// whether the error is real.
 	hasVersion := o.ResourceVersion != "" || o.Continue != ""
-	isRefused := failure.Type == watch.ErrorExpired || failure.Type == watch.ErrorTooLargeVersion
+	isRefused := failure.Type == watcherr.Expired || failure.Type == watcherr.TooLargeVersion
 	isRetried := (hasVersion && isRefused) || s.hasFailedToReadList
 	if !isRetried {
 		s.reportError(ctx, fmt.Errorf("failed to list %s: %w", s.description, err))
@@ -378,13 +378,13 @@ func (s *source) reportError(ctx context.Context, err error) {
 	}
 }
 
-// failure translates the error of a request into the *watch.Error from which
+// failure translates the error of a request into the *watcherr.Error from which
 // the reflector decides how to retry. verb is "list" or "watch".
-func (s *source) failure(verb string, err error) *watch.Error {
+func (s *source) failure(verb string, err error) *watcherr.Error {
 	request := connection.Request{Verb: verb, What: s.informer.Name()}
 	if errors.Is(err, errUnstorable) {
-		return &watch.Error{
-			Type:    watch.ErrorMalformed,
+		return &watcherr.Error{
+			Type:    watcherr.Malformed,
 			Message: request.String() + ": " + err.Error(),
 			Err:     err,
 		}

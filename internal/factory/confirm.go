@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
@@ -234,7 +235,7 @@ func (c *confirmations) awaitTurn(ctx context.Context, namespace string) (end fu
 // pauseAfter returns the pause before a failed list is sent again: the one that
 // the server has asked for, up to maxRetryAfter, or else that of the backoff.
 func pauseAfter(failures int, err error) time.Duration {
-	if refusal, ok := errors.AsType[*watch.Error](err); ok && refusal.RetryAfter > 0 {
+	if refusal, ok := errors.AsType[*watcherr.Error](err); ok && refusal.RetryAfter > 0 {
 		return min(refusal.RetryAfter, maxRetryAfter)
 	}
 	return confirmationBackoff.Delay(failures)

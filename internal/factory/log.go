@@ -5,11 +5,11 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/loglimit"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file tells the user why an informer does not work. A failing watch is
@@ -60,7 +60,7 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 		}
 		logs[w.Namespace] = log
 
-		if s.id.options.Optional && w.Reason.Type == watch.ErrorNotFound {
+		if s.id.options.Optional && w.Reason.Type == watcherr.NotFound {
 			// A kind is missing in all namespaces alike, so the first speaks for them.
 			if at == 0 {
 				log.reportMissing()
@@ -90,7 +90,7 @@ const quietFailures = 2
 // row. A resourceVersion may expire, and a server whose watch cache is starting
 // answers "too many requests". s.Reason must not be nil.
 func isExpectedFailure(s reflector.Status) bool {
-	transient := s.Reason.Type == watch.ErrorExpired || s.Reason.Type == watch.ErrorTooManyRequests
+	transient := s.Reason.Type == watcherr.Expired || s.Reason.Type == watcherr.TooManyRequests
 	return transient && s.Failures <= quietFailures
 }
 
@@ -156,16 +156,16 @@ func (l *failureLog) reportFailure(err error) {
 // hintFor says what to do about the failure of a watch. It returns "" if
 // waiting may be enough.
 func hintFor(err error) string {
-	reason, _ := errors.AsType[*watch.Error](err)
+	reason, _ := errors.AsType[*watcherr.Error](err)
 	_, isMissing := errors.AsType[*kube.NoKindError](err)
 	switch {
-	case isMissing, reason != nil && reason.Type == watch.ErrorNotFound:
+	case isMissing, reason != nil && reason.Type == watcherr.NotFound:
 		return "install the CRD of this kind, or mark its Watch as Optional"
 	case reason == nil:
 		return ""
-	case reason.Type == watch.ErrorForbidden:
+	case reason.Type == watcherr.Forbidden:
 		return "grant the verbs list and watch on this resource by RBAC"
-	case reason.Type == watch.ErrorUnauthorized:
+	case reason.Type == watcherr.Unauthorized:
 		return "the server does not accept the credentials; renew the token or the kubeconfig"
 	}
 	return ""

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
-	"github.com/gocampus/hark/watch"
 )
 
 // stuck is a source that answers only the first requests. Later ones block
@@ -54,13 +54,13 @@ func later(step watchtest.Step) watchtest.Step {
 func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
 	initial, b, expires := watchtest.List("5", "a@5"),
 		later(watchtest.Added("b@6")),
-		later(watchtest.Error(watch.ErrorExpired))
+		later(watchtest.Error(watcherr.Expired))
 	for name, test := range map[string]struct {
 		answers []watchtest.Answer
 		want    string // the last event
 	}{
 		"a watch that expires": {
-			[]watchtest.Answer{initial, watchtest.Watch(b, watchtest.Error(watch.ErrorExpired))},
+			[]watchtest.Answer{initial, watchtest.Watch(b, watchtest.Error(watcherr.Expired))},
 			"ADDED - > b@6 watch",
 		},
 		"a watch that breaks off": {
@@ -77,7 +77,7 @@ func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
 				watchtest.Watch(expires),
 				{
 					Meta:  watchtest.List("9").Meta,
-					Steps: []watchtest.Step{b, {Err: &watch.Error{Type: watch.ErrorBadObject}}},
+					Steps: []watchtest.Step{b, {Err: &watcherr.Error{Type: watcherr.BadObject}}},
 				},
 			},
 			"ADDED - > b@6 relist",
@@ -104,10 +104,10 @@ func TestHandlers_getTheirEventsBeforeTheNextRequest(t *testing.T) {
 // TestHandlers_getTheirEventsBeforeACallback checks that handlers do not wait for a callback such as
 // OnStatus. The callback may wait for a handler.
 func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
-	bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
+	bad := watchtest.Step{Err: &watcherr.Error{Type: watcherr.BadObject}}
 	for name, last := range map[string]watchtest.Step{
 		"of a malformed object":   bad,
-		"of an error":             watchtest.Error(watch.ErrorForbidden),
+		"of an error":             watchtest.Error(watcherr.Forbidden),
 		"of a version going back": watchtest.Bookmark("3"),
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +129,7 @@ func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
 				)
 				i := New(source, Options{Reflector: reflector.Options{
 					NoStreaming: true,
-					OnBadObject: func(*watch.Error) { look() },
+					OnBadObject: func(*watcherr.Error) { look() },
 					OnStatus: func(s reflector.Status) {
 						if s.Reason != nil {
 							look()

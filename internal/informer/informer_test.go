@@ -15,10 +15,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
-	"github.com/gocampus/hark/watch"
 )
 
 // errEnd is the cause of the end of Run in tests.
@@ -115,7 +115,7 @@ func TestHandlers_getTheInitialStateAndEveryChange(t *testing.T) {
 func TestInformer_deliversTheSameByListAndWatchAsByAStreamingList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
-			watchtest.Refuse(watch.ErrorInvalid),
+			watchtest.Refuse(watcherr.Invalid),
 			watchtest.List("10", "a@3", "b@4"),
 			watchtest.Watch(watchtest.Modified("a@11")),
 		)
@@ -157,7 +157,7 @@ func TestCase04_AddAndDeleteWhileTheConsumerIsBlocked(t *testing.T) {
 
 func TestCase11_OneBadObjectLeavesTheOthersUsable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2"}}
+		bad := watchtest.Step{Err: &watcherr.Error{Type: watcherr.BadObject, Message: "item 2"}}
 		answer := watchtest.Answer{
 			Steps: []watchtest.Step{
 				watchtest.Added("one@1"),
@@ -172,7 +172,7 @@ func TestCase11_OneBadObjectLeavesTheOthersUsable(t *testing.T) {
 
 		reports := 0
 		i := New(watchtest.New(answer), Options{
-			Reflector: reflector.Options{OnBadObject: func(*watch.Error) { reports++ }},
+			Reflector: reflector.Options{OnBadObject: func(*watcherr.Error) { reports++ }},
 		})
 		run(t, i)
 		synctest.Wait()
@@ -336,7 +336,7 @@ func TestInformer_dropsEventsRepeatedDuringAList(t *testing.T) {
 		source := watchtest.New(
 			watchtest.Stream("9", []string{"a@5", "b@9"},
 				watchtest.Modified("b@10"), watchtest.Deleted("a@11"),
-				watchtest.Error(watch.ErrorExpired)),
+				watchtest.Error(watcherr.Expired)),
 			watchtest.Watch(watchtest.Added("b@10"), watchtest.Modified("b@12"),
 				watchtest.Added("a@5"), watchtest.Modified("a@6"), watchtest.Deleted("b@9"),
 				watchtest.Added("c@13"), watchtest.InitialEnd("13")),
@@ -393,10 +393,10 @@ func TestStatus_showsEachPhase(t *testing.T) {
 		}}
 
 		i := New(watchtest.New(
-			watchtest.Refuse(watch.ErrorUnavailable),
-			watchtest.Refuse(watch.ErrorUnavailable),
+			watchtest.Refuse(watcherr.Unavailable),
+			watchtest.Refuse(watcherr.Unavailable),
 			watchtest.Stream("5", nil, watchtest.Bookmark("6")).
-				ThenEnd(&watch.Error{Type: watch.ErrorUnavailable, Message: "cut"}),
+				ThenEnd(&watcherr.Error{Type: watcherr.Unavailable, Message: "cut"}),
 			watchtest.Watch(),
 		), Options{Reflector: o})
 
@@ -466,11 +466,11 @@ func TestWaitSync_endsWithItsHandlerOrInformer(t *testing.T) {
 func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := watchtest.Step{
-			Err: &watch.Error{Type: watch.ErrorBadObject, Message: "item 2 is no object"},
+			Err: &watcherr.Error{Type: watcherr.BadObject, Message: "item 2 is no object"},
 		}
 		source := watchtest.New(
 			watchtest.Stream("5", []string{"a@3", "b@4", "c@5"}).ThenEnd(io.ErrUnexpectedEOF),
-			watchtest.Refuse(watch.ErrorExpired),
+			watchtest.Refuse(watcherr.Expired),
 			watchtest.Answer{Steps: []watchtest.Step{watchtest.Added("a@3"), bad, watchtest.InitialEnd("9")}},
 			watchtest.Stream("12", []string{"a@3", "b@8"}))
 		i := New(source, Options{})
@@ -500,7 +500,7 @@ func TestInformer_doesNotTakeAnUnreadableItemForADeletion(t *testing.T) {
 // TestInformer_listsAfterAnUnreadableEvent checks that a list delivers the change of a malformed event.
 func TestInformer_listsAfterAnUnreadableEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bad := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
+		bad := watchtest.Step{Err: &watcherr.Error{Type: watcherr.BadObject}}
 		source := watchtest.New(
 			watchtest.Stream("5", []string{"a@5"}, bad, watchtest.Modified("b@7")),
 			watchtest.Stream("8", []string{"a@6", "b@7"}),
@@ -524,7 +524,7 @@ func TestHandlers_getABatchBeforeTheNextWait(t *testing.T) {
 		}),
 		"an end":      watchtest.Watch().ThenEnd(io.EOF),
 		"a break":     watchtest.Watch().ThenEnd(errors.New("broken")),
-		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}),
+		"a bad frame": watchtest.Watch(watchtest.Step{Err: &watcherr.Error{Type: watcherr.BadObject}}),
 		"a bookmark":  watchtest.Watch(watchtest.Bookmark("9")),
 	} {
 		for _, more := range []bool{true, false} {

@@ -8,16 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/watchtest"
-	"github.com/gocampus/hark/watch"
 )
 
 // gone answers n requests with 404.
 func gone(n int) []watchtest.Answer {
 	var answers []watchtest.Answer
 	for range n {
-		answers = append(answers, watchtest.Refuse(watch.ErrorNotFound))
+		answers = append(answers, watchtest.Refuse(watcherr.NotFound))
 	}
 	return answers
 }
@@ -70,7 +70,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 
 		s := i.Status().Reflector
 		if s.Phase != reflector.PhaseWaiting || s.Reason == nil ||
-			s.Reason.Type != watch.ErrorNotFound || !s.Retry.After(time.Now()) {
+			s.Reason.Type != watcherr.NotFound || !s.Retry.After(time.Now()) {
 			t.Errorf("status %+v; want waiting for a kind that is not found", s)
 		}
 		expect(t, "store", content(i.Store()), []string{"x@90", "y@95"})
@@ -103,7 +103,7 @@ func TestCase13_InformerWaitsForAKindThatNeverExisted(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		err := i.WaitSync(ctx)
-		if known, ok := errors.AsType[*watch.Error](err); !ok || known.Type != watch.ErrorNotFound {
+		if known, ok := errors.AsType[*watcherr.Error](err); !ok || known.Type != watcherr.NotFound {
 			t.Errorf("WaitSync = %v; want NotFound", err)
 		}
 
@@ -135,7 +135,7 @@ func TestOptionalKind_appearsWithInitialEventsAndMissedChanges(t *testing.T) {
 
 func TestOptionalKind_dropsOwnWritesWhenItDisappears(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		expired := watchtest.Error(watch.ErrorExpired)
+		expired := watchtest.Error(watcherr.Expired)
 		expired.Wait = time.Second
 		first := []watchtest.Answer{watchtest.Stream("10", nil, expired)}
 		i := New(watchtest.New(script(first, gone(100))...), Options{Optional: true})

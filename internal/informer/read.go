@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/watch"
 )
@@ -178,7 +179,11 @@ func (s *partSet) checkSynced(namespace string, parts []string) error {
 		if s.hasNamespaceParts() {
 			missing.Namespace = name
 		}
-		return &watch.NotYetError{Reason: watch.NotSynced, Key: missing, Failure: s.failureOf(name)}
+		return &watch.NotYetError{
+			Reason:  watch.NotSynced,
+			Key:     missing,
+			Failure: s.failureOf(name).OrNil(),
+		}
 	}
 
 	if !chans.IsClosed(s.informer.synced) {
@@ -197,14 +202,14 @@ func (w *watcher) checkCurrent(r Read) error {
 		return &watch.NotYetError{
 			Reason:  watch.Stale,
 			Key:     watch.Key{Namespace: w.name},
-			Failure: w.reflector.Status().Reason,
+			Failure: w.reflector.Status().Reason.OrNil(),
 		}
 	case refusesStale && w.hasLeftovers(r.Key):
 		// The kind is gone, so the stored objects no longer exist.
 		return ErrKindMissing
 	case unavailable == nil:
 		return nil
-	case unavailable.Type == watch.ErrorNotFound:
+	case unavailable.Type == watcherr.NotFound:
 		return ErrKindMissing
 	default:
 		// The optional kind may exist, but the server does not list it.

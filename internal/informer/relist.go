@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/store"
@@ -314,7 +315,7 @@ func (w *watcher) deletionsOf(deleted []watch.Key) (changes []delta.Change) {
 // suspend handles a list that has found an optional kind unavailable. The
 // stored objects stay, but reads fail until a later list succeeds. It is called
 // from partSet.step.
-func (w *watcher) suspend(reason *watch.Error) {
+func (w *watcher) suspend(reason *watcherr.Error) {
 	before := w.unavailable.Swap(reason)
 	hasChanged := before == nil || before.Type != reason.Type
 

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/informer/reflector/restore"
@@ -45,7 +46,7 @@ func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				source := watchtest.New(
 					watchtest.Stream("9", []string{"a@5", "b@9"},
-						watchtest.Deleted("a@11"), watchtest.Error(watch.ErrorExpired)),
+						watchtest.Deleted("a@11"), watchtest.Error(watcherr.Expired)),
 					watchtest.Watch(watchtest.Added("b@9"), watchtest.Added("a@5")).
 						ThenEnd(io.EOF), // unfinished
 					watchtest.List("9", "a@5", "b@9"), // older than asked for
@@ -79,10 +80,10 @@ func TestInformer_restoresDeletedObjectsOnlyFromACompleteList(t *testing.T) {
 func TestInformer_acceptsNoOlderListAfterAnUnfinishedOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := watchtest.New(
-			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Error(watch.ErrorExpired)),
+			watchtest.Stream("9", []string{"a@5", "b@9"}, watchtest.Error(watcherr.Expired)),
 			watchtest.Watch(watchtest.Added("a@5"), watchtest.Added("b@12"), watchtest.Deleted("a@13")).
 				ThenEnd(io.EOF),
-			watchtest.List("15", "b@12", "c@15").ThenEnd(&watch.Error{Type: watch.ErrorUnavailable}),
+			watchtest.List("15", "b@12", "c@15").ThenEnd(&watcherr.Error{Type: watcherr.Unavailable}),
 			watchtest.List("13", "b@12"), // from another server, which is behind
 			watchtest.List("15", "b@12", "c@15"),
 			watchtest.Watch())
@@ -229,7 +230,7 @@ func TestRelist_deliversDeletionsThenSkippedStatesThenCurrentOnes(t *testing.T) 
 func TestRelist_reportsMissedChangesOnlyAfterALongOutage(t *testing.T) {
 	for writes, want := range map[int]string{3: "3 updates, missed: false", 500: "16 updates, missed: true"} {
 		synctest.Test(t, func(t *testing.T) {
-			expired := watchtest.Error(watch.ErrorExpired)
+			expired := watchtest.Error(watcherr.Expired)
 			expired.Wait = time.Second
 			last := fmt.Sprint(1 + writes)
 			i := New(watchtest.New(
@@ -358,7 +359,7 @@ func TestRelist_endsAPendingWriteOnlyIfItIsConsistent(t *testing.T) {
 
 func TestOnMissedChanges_reportsThatAMissingKindIsNowForbidden(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		forbidden := watchtest.Refuse(watch.ErrorForbidden)
+		forbidden := watchtest.Refuse(watcherr.Forbidden)
 		source := watchtest.New(append(gone(3), slices.Repeat([]watchtest.Answer{forbidden}, 100)...)...)
 		i := New(source, Options{Optional: true})
 		var calls atomic.Int32
@@ -419,7 +420,7 @@ func TestRelist_reportsARestoreIfAConsistentListGoesBack(t *testing.T) {
 
 func TestOnMissedChanges_reportsThatARemovedObjectIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		expired := watchtest.Error(watch.ErrorExpired)
+		expired := watchtest.Error(watcherr.Expired)
 		expired.Wait = time.Second
 		i := New(watchtest.New(
 			watchtest.Stream("10", []string{"a/A@5"}, expired),

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
@@ -40,12 +41,12 @@ func (i *Informer) Parts() []string {
 
 // Unlisted returns the parts of the scope that are not listed yet, each with
 // the failure of its list, or nil.
-func (i *Informer) Unlisted() map[string]*watch.Error {
+func (i *Informer) Unlisted() map[string]*watcherr.Error {
 	s := i.parts
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
-	unlisted := map[string]*watch.Error{}
+	unlisted := map[string]*watcherr.Error{}
 	names, _ := s.wantedParts()
 	for _, name := range names {
 		if !s.machine.Part(name).State.IsReadable() {
@@ -56,7 +57,7 @@ func (i *Informer) Unlisted() map[string]*watch.Error {
 }
 
 // failureOf returns why the watch of a part fails, or nil. The caller holds mu.
-func (s *partSet) failureOf(name string) *watch.Error {
+func (s *partSet) failureOf(name string) *watcherr.Error {
 	p := s.machine.Part(name)
 	if p.State == placement.Absent {
 		return nil

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
@@ -124,11 +125,11 @@ func TestScope_takesOneListForShardsThatEnterEverMoreSlowly(t *testing.T) {
 type missingSource struct{}
 
 func (missingSource) List(context.Context, protocol.ListOptions) (protocol.ListStream, error) {
-	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
+	return nil, &watcherr.Error{Type: watcherr.NotFound, Code: 404}
 }
 
 func (missingSource) Watch(context.Context, protocol.WatchOptions) (protocol.Stream, error) {
-	return nil, &watch.Error{Type: watch.ErrorNotFound, Code: 404}
+	return nil, &watcherr.Error{Type: watcherr.NotFound, Code: 404}
 }
 
 // clusterSource is a cluster-scoped kind, so requests for a namespace get 404.
@@ -206,8 +207,8 @@ func TestScope_joinsAtTheVersionOfARestoredServer(t *testing.T) {
 		set := scope.NewNamespaceSet("of the test")
 		set.Set(manyNamespaces())
 		source := watchtest.New(
-			watchtest.Stream("20", nil, watchtest.Bookmark("21"), watchtest.Error(watch.ErrorExpired)),
-			watchtest.Refuse(watch.ErrorExpired),
+			watchtest.Stream("20", nil, watchtest.Bookmark("21"), watchtest.Error(watcherr.Expired)),
+			watchtest.Refuse(watcherr.Expired),
 			watchtest.Stream("5", nil),
 			watchtest.List("5", "a@4"))
 		i := New(slowSource{source}, Options{Scope: scope.Scope{Namespaces: set}})
@@ -233,7 +234,7 @@ func TestScope_assumesWritesOnceAForbiddenWatchIsAllowedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		set := scope.NewNamespaceSet("of the test")
 		set.Set(append(manyNamespaces(), "ns"))
-		expired := watchtest.Error(watch.ErrorExpired)
+		expired := watchtest.Error(watcherr.Expired)
 		expired.Wait = 10 * time.Second
 		source := watchtest.New(watchtest.Stream("5", nil, expired))
 		i := New(sharedOnlySource{slowSource{source}}, Options{Scope: scope.Scope{Namespaces: set}})
@@ -246,7 +247,7 @@ func TestScope_assumesWritesOnceAForbiddenWatchIsAllowedAgain(t *testing.T) {
 			t.Fatal("the namespace is not readable")
 		}
 		defer unpin()
-		source.Then(slices.Repeat([]watchtest.Answer{watchtest.Refuse(watch.ErrorForbidden)}, 100)...)
+		source.Then(slices.Repeat([]watchtest.Answer{watchtest.Refuse(watcherr.Forbidden)}, 100)...)
 		time.Sleep(time.Minute)
 		if i.CanAssume("ns") {
 			t.Fatal("the forbidden watch still takes writes")

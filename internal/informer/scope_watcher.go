@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope/placement"
@@ -96,7 +97,7 @@ func (w *watcher) beginListInScope(m *placement.Machine) []placement.Effect {
 // handleUnavailable is the reflector's OnUnavailable. It tells the machine that
 // the informer must go on without this watch, because its list is forbidden,
 // the first list of its namespace fails, or its optional kind is unavailable.
-func (w *watcher) handleUnavailable(reason *watch.Error) {
+func (w *watcher) handleUnavailable(reason *watcherr.Error) {
 	// The request may have revealed that an optional kind is cluster-scoped.
 	if w.parts.hasLostNamespaces() {
 		w.parts.step(w.parts.followScope)
@@ -112,7 +113,7 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 		case w.informer.options.Optional:
 			w.suspend(reason)
 			return m.KindUnavailable(w.name)
-		case reason.Type == watch.ErrorForbidden:
+		case reason.Type == watcherr.Forbidden:
 			return m.ListFailed(w.name, placement.Forbidden, time.Now())
 		default:
 			return m.ListFailed(w.name, placement.Failing, time.Now())
@@ -122,8 +123,8 @@ func (w *watcher) handleUnavailable(reason *watch.Error) {
 
 // needsOwnWatches reports whether reason, which may be nil, forbids a watch of
 // all namespaces that could be replaced by a watch for each namespace.
-func (w *watcher) needsOwnWatches(reason *watch.Error) bool {
-	isForbidden := reason != nil && reason.Type == watch.ErrorForbidden
+func (w *watcher) needsOwnWatches(reason *watcherr.Error) bool {
+	isForbidden := reason != nil && reason.Type == watcherr.Forbidden
 	return isForbidden && w.name == placement.Shared && w.parts.hasNamespaceParts()
 }
 

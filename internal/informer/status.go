@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/internal/support/chans"
@@ -186,7 +187,7 @@ func severity(w WatchStatus) int {
 	switch {
 	case w.Reason != nil && !w.Unavailable:
 		return 4 // it fails, and the informer cannot go on without it
-	case w.Reason != nil && w.Reason.Type != watch.ErrorNotFound:
+	case w.Reason != nil && w.Reason.Type != watcherr.NotFound:
 		return 3 // it fails, but the informer goes on without it
 	case w.Reason != nil:
 		return 2 // the server lacks its kind, and the informer goes on without it
@@ -229,7 +230,7 @@ func (i *Informer) Availability() (a Availability) {
 		switch reason := w.unavailable.Load(); {
 		case reason == nil:
 			a.Listed = true
-		case reason.Type == watch.ErrorNotFound:
+		case reason.Type == watcherr.NotFound:
 			a.Missing = true
 		default:
 			a.Refused = true

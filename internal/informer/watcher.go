@@ -5,6 +5,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/informer/store"
@@ -57,7 +58,7 @@ type watcher struct {
 
 	// unavailable is why an optional kind cannot be listed. It is set from
 	// suspend until the end of the next list.
-	unavailable atomic.Pointer[watch.Error]
+	unavailable atomic.Pointer[watcherr.Error]
 
 	// staleMarks counts the calls of markStale that have not been undone. The
 	// store is stale while it is positive. Any goroutine may change it.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -127,14 +128,14 @@ func (c *Controller) setKindStatus(watched *watchedKind, reason error) {
 
 // asWatchError converts the error of looking up a kind, so that the status can
 // show it like the failure of a watch.
-func asWatchError(err error) *watch.Error {
-	if known, ok := errors.AsType[*watch.Error](err); ok {
+func asWatchError(err error) *watcherr.Error {
+	if known, ok := errors.AsType[*watcherr.Error](err); ok {
 		return known
 	}
 
-	converted := &watch.Error{Message: err.Error(), Err: err}
+	converted := &watcherr.Error{Message: err.Error(), Err: err}
 	if _, missing := errors.AsType[*kube.NoKindError](err); missing {
-		converted.Type = watch.ErrorNotFound
+		converted.Type = watcherr.NotFound
 	}
 	return converted
 }

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
@@ -122,7 +123,7 @@ type Informer struct {
 // until the CRD is installed.
 func (i *Informer) IsMissingOptional() bool {
 	reason := i.Reflector.Reason
-	return i.Options.Optional && reason != nil && reason.Type == watch.ErrorNotFound
+	return i.Options.Optional && reason != nil && reason.Type == watcherr.NotFound
 }
 
 // State says what a controller is doing with a key. A key with nothing to do

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/watch"
 )
 
 // widgets defines a custom kind with two objects and runs an informer of it. It returns recorders
@@ -48,7 +48,7 @@ func (w *world) checkHour(i *informer.Informer, states *recorder) {
 	expect(w.t, "states in an hour", states.take(), "")
 
 	s := status(i)
-	if s.Phase != reflector.PhaseWaiting || s.Reason == nil || s.Reason.Type != watch.ErrorNotFound ||
+	if s.Phase != reflector.PhaseWaiting || s.Reason == nil || s.Reason.Type != watcherr.NotFound ||
 		!strings.Contains(s.Reason.Error(), "widgets.example.com") {
 		w.t.Errorf("status %+v; want waiting for the kind, by name", s)
 	}

@@ -11,12 +11,12 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
-	"github.com/gocampus/hark/watch"
 )
 
 // unfit has values that do not decode into the field size of a widget.
@@ -90,7 +90,7 @@ func TestCase11_MalformedEventIsReportedAndItsChangeArrives(t *testing.T) {
 				w.create("a=1", "b=1", "c=1")
 				var reported recorder
 				i := w.start(informer.Options{Reflector: reflector.Options{
-					OnBadObject: func(bad *watch.Error) { reported.add(bad.Error()) },
+					OnBadObject: func(bad *watcherr.Error) { reported.add(bad.Error()) },
 				}})
 				rig.Settle(time.Second)
 

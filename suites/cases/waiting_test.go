@@ -15,13 +15,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 func (w *world) shared() *factory.Factory {
@@ -70,7 +70,7 @@ func TestCase12_ForbiddenIsAStateWithAReason(t *testing.T) {
 		rig.Must(t, fine.Informer.WaitSync(within(t, time.Second)))
 
 		err := refused.Informer.WaitSync(within(t, 30*time.Second))
-		known, ok := errors.AsType[*watch.Error](err)
+		known, ok := errors.AsType[*watcherr.Error](err)
 		if !ok || known.Code != fault.Code || !errors.Is(err, context.DeadlineExceeded) ||
 			!strings.Contains(err.Error(), fault.Message) {
 			t.Errorf("WaitSync = %v; want the deadline and the reason", err)
@@ -125,7 +125,7 @@ func TestCase12_PermissionIsLostAndGivenAgain(t *testing.T) {
 		w.Compact()
 
 		if s := status(i); !s.Synced || s.Phase != reflector.PhaseWaiting ||
-			s.Reason.Type != watch.ErrorForbidden {
+			s.Reason.Type != watcherr.Forbidden {
 			t.Errorf("status %+v; want waiting, because it is forbidden", s)
 		}
 		if retry := status(i).Retry; !retry.After(time.Now()) {
@@ -222,8 +222,8 @@ func TestCase29_UnknownKindDoesNotBlockItsSiblings(t *testing.T) {
 		bad, good := w.use(set, widgetKind), w.use(set, w.kind)
 		rig.Must(t, good.Informer.WaitSync(within(t, time.Second)))
 
-		known, ok := errors.AsType[*watch.Error](bad.Informer.WaitSync(within(t, time.Minute)))
-		if !ok || known.Type != watch.ErrorNotFound {
+		known, ok := errors.AsType[*watcherr.Error](bad.Informer.WaitSync(within(t, time.Minute)))
+		if !ok || known.Type != watcherr.NotFound {
 			t.Errorf("WaitSync of the unknown kind = %v; want NotFound", known)
 		}
 	})

@@ -20,7 +20,7 @@ var layers = [][]string{
 	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
 	{"internal/informer/loglimit"},
-	{"internal/client/neterr", "internal/display/...", "watch"},
+	{"internal/client/neterr", "internal/client/watcherr", "internal/display/...", "watch"},
 
 	// The workqueue.
 	{"internal/workqueue/stuck", "internal/support/resourcekey"},
@@ -75,7 +75,8 @@ var optional = []string{
 // plain are the packages that must not import Kubernetes' libraries, or the
 // standard packages for the network, files and logs.
 var plain = []string{
-	"internal/encoding/dedup", "internal/encoding/wire", "watch", "internal/client/neterr",
+	"internal/encoding/dedup", "internal/encoding/wire", "watch",
+	"internal/client/neterr", "internal/client/watcherr",
 	"internal/informer/reflector/protocol", "internal/informer/delta", "internal/informer/store",
 	"internal/informer/reflector", "internal/informer",
 	"internal/scope", "internal/scope/placement", "internal/election/lease",

@@ -1,6 +1,6 @@
 // Package connection holds what package kube shares with package listwatch,
 // which sends the requests of informers: the connection of a kube.Client, and
-// the translation of failed requests into a *watch.Error.
+// the translation of failed requests into a *watcherr.Error.
 package connection
 
 import (

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // Request describes a request to the API server. It has a method for each way in
-// which a request can fail. Each returns a *watch.Error, whose Type tells the
+// which a request can fail. Each returns a *watcherr.Error, whose Type tells the
 // caller how to react, and whose Message is for the user:
 //
 //	list pods in all namespaces: no answer within 2m0s
@@ -41,7 +41,7 @@ type Request struct {
 func (r Request) String() string { return r.Verb + " " + r.What }
 
 // TransportError returns the error for a request without a response.
-func (r Request) TransportError(err error) *watch.Error {
+func (r Request) TransportError(err error) *watcherr.Error {
 	var host string
 	if urlError, ok := errors.AsType[*url.Error](err); ok {
 		if u, parseErr := url.Parse(urlError.URL); parseErr == nil {
@@ -59,7 +59,7 @@ func (r Request) TransportError(err error) *watch.Error {
 	} else if neterr.IsRefused(err) && host != "" {
 		text = "the connection to the server " + host + " was refused"
 	}
-	return &watch.Error{Type: watch.ErrorUnavailable, Message: r.String() + ": " + text, Err: err}
+	return &watcherr.Error{Type: watcherr.Unavailable, Message: r.String() + ": " + text, Err: err}
 }
 
 // ErrNoAnswer is the cause with which a request is cancelled if its response
@@ -69,9 +69,9 @@ var ErrNoAnswer = fmt.Errorf("no answer in time: %w", os.ErrDeadlineExceeded)
 
 // TimeoutError returns the error for a request whose response has not begun in
 // time.
-func (r Request) TimeoutError(after time.Duration) *watch.Error {
-	return &watch.Error{
-		Type:    watch.ErrorUnavailable,
+func (r Request) TimeoutError(after time.Duration) *watcherr.Error {
+	return &watcherr.Error{
+		Type:    watcherr.Unavailable,
 		Message: fmt.Sprintf("%s: no answer within %s", r, after),
 		Err:     ErrNoAnswer,
 	}
@@ -82,30 +82,30 @@ func (r Request) TimeoutError(after time.Duration) *watch.Error {
 var ErrConnectionLost = errors.New("the connection was lost")
 
 // ReadError returns the error for a body that cannot be read. Its type is
-// ErrorBadObject if one object is at fault, ErrorMalformed if the content is
-// otherwise wrong, and ErrorUnavailable if the connection broke.
-func (r Request) ReadError(err error) *watch.Error {
+// BadObject if one object is at fault, Malformed if the content is
+// otherwise wrong, and Unavailable if the connection broke.
+func (r Request) ReadError(err error) *watcherr.Error {
 	wireError, ok := errors.AsType[*wire.Error](err)
 	switch {
 	case ok && wireError.Object:
-		return &watch.Error{
-			Type:    watch.ErrorBadObject,
+		return &watcherr.Error{
+			Type:    watcherr.BadObject,
 			Message: r.String() + ": " + err.Error(),
 			Err:     err,
 		}
 	case ok && wireError.Err == nil:
 		// Err would be the error of the connection. Without one, the bytes arrived
 		// but made no sense.
-		return &watch.Error{
-			Type:    watch.ErrorMalformed,
+		return &watcherr.Error{
+			Type:    watcherr.Malformed,
 			Message: r.String() + ": " + err.Error(),
 			Err:     err,
 		}
 	}
 
 	lost := fmt.Errorf("%w: %w", ErrConnectionLost, err)
-	return &watch.Error{
-		Type:    watch.ErrorUnavailable,
+	return &watcherr.Error{
+		Type:    watcherr.Unavailable,
 		Message: r.String() + ": " + lost.Error(),
 		Err:     lost,
 	}
@@ -117,14 +117,14 @@ const maxSample = 4 << 10
 // NotAPIServerError returns the error for a successful response that is not
 // from an API server, such as the login page of a proxy. It wraps err, and
 // quotes an excerpt of body.
-func (r Request) NotAPIServerError(contentType string, err error, body io.Reader) *watch.Error {
+func (r Request) NotAPIServerError(contentType string, err error, body io.Reader) *watcherr.Error {
 	// Whatever can be read is enough for an excerpt.
 	raw, _ := io.ReadAll(io.LimitReader(body, maxSample))
 	text := r.String() + ": the answer is " + contentType + " and not an API object"
 	if sample := excerpt(raw); sample != "" {
 		text += ": " + sample
 	}
-	return &watch.Error{Type: watch.ErrorMalformed, Code: http.StatusOK, Message: text, Err: err}
+	return &watcherr.Error{Type: watcherr.Malformed, Code: http.StatusOK, Message: text, Err: err}
 }
 
 // maxExcerpt limits the characters that excerpt quotes.

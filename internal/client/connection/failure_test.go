@@ -15,8 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // FuzzStatusIn reads any bytes as the body of a refusal. The result is a Status or an excerpt.
@@ -73,13 +73,13 @@ func TestReadErrors_showWhetherARetryCanHelp(t *testing.T) {
 	r := Request{Verb: "watch", What: "pods"}
 	for _, tc := range []struct {
 		err  error
-		want watch.ErrorType
+		want watcherr.Type
 	}{
-		{&wire.Error{What: "bad tag"}, watch.ErrorMalformed},
-		{&wire.Error{What: "bad name", Object: true}, watch.ErrorBadObject},
-		{&wire.Error{What: "stream ends inside a frame", Err: io.ErrUnexpectedEOF}, watch.ErrorUnavailable},
-		{io.ErrUnexpectedEOF, watch.ErrorUnavailable},
-		{syscall.ECONNRESET, watch.ErrorUnavailable},
+		{&wire.Error{What: "bad tag"}, watcherr.Malformed},
+		{&wire.Error{What: "bad name", Object: true}, watcherr.BadObject},
+		{&wire.Error{What: "stream ends inside a frame", Err: io.ErrUnexpectedEOF}, watcherr.Unavailable},
+		{io.ErrUnexpectedEOF, watcherr.Unavailable},
+		{syscall.ECONNRESET, watcherr.Unavailable},
 	} {
 		got := r.ReadError(tc.err)
 		if got.Type != tc.want || !errors.Is(got, tc.err) || !strings.HasPrefix(got.Message, "watch pods: ") {

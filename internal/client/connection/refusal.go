@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // refusal is what the server says when it rejects a request: a response with an
@@ -23,7 +23,7 @@ import (
 // metav1.Status, but a proxy in front of it may send any text.
 //
 // The three methods below read a refusal from their input, and refusalError
-// turns it into a *watch.Error.
+// turns it into a *watcherr.Error.
 type refusal struct {
 	status     metav1.Status // it has only a Code if the body is not a Status
 	retryAfter time.Duration // from the Retry-After header, or 0
@@ -32,18 +32,18 @@ type refusal struct {
 
 // ResponseError returns the error for a response whose status code is not a
 // success. It reads the body, but does not close it.
-func (r Request) ResponseError(response *http.Response) *watch.Error {
+func (r Request) ResponseError(response *http.Response) *watcherr.Error {
 	return r.refusalError(readRefusal(response))
 }
 
 // EventError returns the error for the object of an ERROR event.
-func (r Request) EventError(object []byte) *watch.Error {
+func (r Request) EventError(object []byte) *watcherr.Error {
 	status, text := parseStatus(object)
 	return r.refusalError(refusal{status: status, text: text})
 }
 
 // StatusError returns the error for a Status that client-go has read.
-func (r Request) StatusError(status metav1.Status) *watch.Error {
+func (r Request) StatusError(status metav1.Status) *watcherr.Error {
 	return r.refusalError(refusal{status: status})
 }
 
@@ -111,14 +111,14 @@ func parseRetryAfter(header string, now time.Time) time.Duration {
 
 // refusalError translates the server's refusal into an error. A Retry-After
 // header takes precedence over the pause that the Status names.
-func (r Request) refusalError(refused refusal) *watch.Error {
+func (r Request) refusalError(refused refusal) *watcherr.Error {
 	if refused.retryAfter == 0 && refused.status.Details != nil {
 		seconds := max(0, refused.status.Details.RetryAfterSeconds)
 		refused.retryAfter = time.Duration(seconds) * time.Second
 	}
 
 	errorType := classifyStatus(refused.status)
-	return &watch.Error{
+	return &watcherr.Error{
 		Type:       errorType,
 		Code:       int(refused.status.Code),
 		Message:    r.errorMessage(errorType, refused),
@@ -133,18 +133,18 @@ const plainNotFound = `"404 page not found"`
 // errorMessage returns the message for a refusal: the request, followed by the
 // server's message or a description of its response. The request is left out of
 // a refusal by RBAC, which names it already.
-func (r Request) errorMessage(errorType watch.ErrorType, refused refusal) string {
+func (r Request) errorMessage(errorType watcherr.Type, refused refusal) string {
 	message := refused.status.Message
 	lacksDetails := message == "" && (refused.text == "" || refused.text == plainNotFound)
 	switch {
-	case errorType == watch.ErrorNotFound && lacksDetails:
+	case errorType == watcherr.NotFound && lacksDetails:
 		message = "the server could not find the requested resource"
 	case message == "":
 		message = "the server answered " + httpStatusText(int(refused.status.Code))
 		if refused.text != "" {
 			message += ": " + refused.text
 		}
-	case errorType == watch.ErrorForbidden && strings.Contains(message, "cannot "+r.Verb+" "):
+	case errorType == watcherr.Forbidden && strings.Contains(message, "cannot "+r.Verb+" "):
 		// The message of RBAC names the request: User "x" cannot list resource ….
 		return message
 	}
@@ -162,26 +162,26 @@ func httpStatusText(code int) string {
 // classifyStatus returns the error type of a Status. The code alone is not
 // enough: 504 means either a timeout, or that the server has not reached the
 // requested resourceVersion.
-func classifyStatus(status metav1.Status) watch.ErrorType {
+func classifyStatus(status metav1.Status) watcherr.Type {
 	err := &apierrors.StatusError{ErrStatus: status}
 	switch {
 	case isTooLargeVersion(err):
-		return watch.ErrorTooLargeVersion
+		return watcherr.TooLargeVersion
 	case apierrors.IsResourceExpired(err), apierrors.IsGone(err):
-		return watch.ErrorExpired
+		return watcherr.Expired
 	case apierrors.IsTooManyRequests(err):
-		return watch.ErrorTooManyRequests
+		return watcherr.TooManyRequests
 	case apierrors.IsUnauthorized(err):
-		return watch.ErrorUnauthorized
+		return watcherr.Unauthorized
 	case apierrors.IsForbidden(err):
-		return watch.ErrorForbidden
+		return watcherr.Forbidden
 	case apierrors.IsNotFound(err):
-		return watch.ErrorNotFound
+		return watcherr.NotFound
 	case apierrors.IsBadRequest(err), apierrors.IsInvalid(err), apierrors.IsMethodNotSupported(err),
 		apierrors.IsNotAcceptable(err), apierrors.IsUnsupportedMediaType(err):
-		return watch.ErrorInvalid
+		return watcherr.Invalid
 	}
-	return watch.ErrorUnavailable
+	return watcherr.Unavailable
 }
 
 // isTooLargeVersion reports whether the server has not reached the requested

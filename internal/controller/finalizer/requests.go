@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file contains the Finalizer's two requests to the API server: patch
@@ -152,6 +152,6 @@ func (s *source) fetch(ctx context.Context, known *wire.Object) (*wire.Object, e
 // isKindMissing reports whether fetch has failed because the server does not
 // serve the kind.
 func isKindMissing(err error) bool {
-	failure, ok := errors.AsType[*watch.Error](err)
-	return ok && failure.Type == watch.ErrorNotFound
+	failure, ok := errors.AsType[*watcherr.Error](err)
+	return ok && failure.Type == watcherr.NotFound
 }

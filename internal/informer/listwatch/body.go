@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // responseBody is the body of a successful list or watch. It makes sure that
@@ -84,15 +84,15 @@ func (b *responseBody) endRead() {
 // including io.EOF, and failRead frees the connection.
 func (b *responseBody) failRead(err error) error {
 	err = b.translateError(err)
-	e, ok := err.(*watch.Error)
+	e, ok := err.(*watcherr.Error)
 
 	// If this server's protobuf has never been readable, ask for JSON next time.
-	isMalformedProtobuf := ok && e.Type == watch.ErrorMalformed && b.encoding == wire.Protobuf
+	isMalformedProtobuf := ok && e.Type == watcherr.Malformed && b.encoding == wire.Protobuf
 	if isMalformedProtobuf && !b.source.hasReadObject.Load() {
 		b.source.jsonOnly.Store(true)
 	}
 
-	if ok && e.Type == watch.ErrorBadObject {
+	if ok && e.Type == watcherr.BadObject {
 		b.endRead()
 		return err
 	}
@@ -172,8 +172,8 @@ func (b *responseBody) translateError(err error) error {
 
 // closedError returns the error of a read during or after Close.
 func (b *responseBody) closedError() error {
-	return &watch.Error{
-		Type:    watch.ErrorUnavailable,
+	return &watcherr.Error{
+		Type:    watcherr.Unavailable,
 		Message: b.request.String() + ": the stream was closed",
 		Err:     net.ErrClosed,
 	}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // A kind can disappear while it is watched: its CRD is deleted, or an upgrade
@@ -34,7 +34,7 @@ func (s *Source) openWithVersionFallback(
 
 	kind := s.Kind()
 	b, err := s.openWithPlainFallback(ctx, r, kind, parameters)
-	failure, ok := err.(*watch.Error)
+	failure, ok := err.(*watcherr.Error)
 	if !ok || !s.mayBeRemoved(r, failure) {
 		return b, err
 	}
@@ -66,7 +66,7 @@ func (s *Source) openWithVersionFallback(
 
 // blameVersion overwrites the message and the cause of failure, to say that the
 // server serves the kind in another version.
-func blameVersion(failure *watch.Error, r connection.Request, wanted, served kube.Kind) {
+func blameVersion(failure *watcherr.Error, r connection.Request, wanted, served kube.Kind) {
 	cause := &kube.NoKindError{
 		Resource: wanted.GVR.Resource,
 		Group:    wanted.GVR.Group,
@@ -79,17 +79,17 @@ func blameVersion(failure *watch.Error, r connection.Request, wanted, served kub
 
 // mayBeRemoved reports whether a request may have failed because its kind or
 // version is no longer served. That usually causes a 404.
-func (s *Source) mayBeRemoved(r connection.Request, err *watch.Error) bool {
+func (s *Source) mayBeRemoved(r connection.Request, err *watcherr.Error) bool {
 	group := s.Kind().GVR.Group
 	// It can also cause a 403. Uninstalling an add-on removes its Role along with
 	// its CRD, so the server then forbids a list that has worked before.
-	if err.Type == watch.ErrorForbidden && r.Verb == verbList {
+	if err.Type == watcherr.Forbidden && r.Verb == verbList {
 		mayBeAddOn := strings.Contains(group, ".") // the group of a CRD must contain a dot
 		return mayBeAddOn && s.hasWorked()
 	}
 
 	// Every server has the core group, whose name is "".
-	return err.Type == watch.ErrorNotFound && group != ""
+	return err.Type == watcherr.NotFound && group != ""
 }
 
 // hasWorked reports whether a list or watch of this Source has ever succeeded.

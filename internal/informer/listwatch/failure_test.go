@@ -16,11 +16,11 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 func TestStatus_hasTheRightErrorType(t *testing.T) {
@@ -30,40 +30,40 @@ func TestStatus_hasTheRightErrorType(t *testing.T) {
 		reason metav1.StatusReason
 		text   string
 		cause  metav1.CauseType
-		want   watch.ErrorType
+		want   watcherr.Type
 	}{
-		{410, metav1.StatusReasonExpired, "too old resource version: 1 (2)", "", watch.ErrorExpired},
-		{410, metav1.StatusReasonGone, "", "", watch.ErrorExpired},
-		{410, none, "", "", watch.ErrorExpired},
-		{200, metav1.StatusReasonExpired, "", "", watch.ErrorExpired},
+		{410, metav1.StatusReasonExpired, "too old resource version: 1 (2)", "", watcherr.Expired},
+		{410, metav1.StatusReasonGone, "", "", watcherr.Expired},
+		{410, none, "", "", watcherr.Expired},
+		{200, metav1.StatusReasonExpired, "", "", watcherr.Expired},
 		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5",
-			"ResourceVersionTooLarge", watch.ErrorTooLargeVersion},
+			"ResourceVersionTooLarge", watcherr.TooLargeVersion},
 		{504, metav1.StatusReasonTimeout, "Timeout: Too large resource version: 9, current: 5",
-			"", watch.ErrorTooLargeVersion},
-		{504, none, "Too large resource version: 9, current: 5", "", watch.ErrorTooLargeVersion},
-		{504, metav1.StatusReasonTimeout, "request did not complete", "", watch.ErrorUnavailable},
-		{500, none, "Too large resource version", "", watch.ErrorUnavailable},
-		{429, metav1.StatusReasonTooManyRequests, "", "", watch.ErrorTooManyRequests},
-		{429, none, "", "", watch.ErrorTooManyRequests},
-		{401, metav1.StatusReasonUnauthorized, "Unauthorized", "", watch.ErrorUnauthorized},
-		{401, none, "", "", watch.ErrorUnauthorized},
-		{403, metav1.StatusReasonForbidden, "", "", watch.ErrorForbidden},
-		{403, none, "", "", watch.ErrorForbidden},
-		{404, metav1.StatusReasonNotFound, "", "", watch.ErrorNotFound},
-		{404, none, "", "", watch.ErrorNotFound},
-		{400, metav1.StatusReasonBadRequest, "", "", watch.ErrorInvalid},
-		{400, none, "", "", watch.ErrorInvalid},
-		{405, metav1.StatusReasonMethodNotAllowed, "", "", watch.ErrorInvalid},
-		{405, none, "", "", watch.ErrorInvalid},
-		{406, metav1.StatusReasonNotAcceptable, "", "", watch.ErrorInvalid},
-		{415, metav1.StatusReasonUnsupportedMediaType, "", "", watch.ErrorInvalid},
-		{422, metav1.StatusReasonInvalid, "", "", watch.ErrorInvalid},
-		{422, none, "", "", watch.ErrorInvalid},
-		{500, metav1.StatusReasonInternalError, "", "", watch.ErrorUnavailable},
-		{503, metav1.StatusReasonServiceUnavailable, "", "", watch.ErrorUnavailable},
-		{502, none, "", "", watch.ErrorUnavailable},
-		{409, metav1.StatusReasonConflict, "", "", watch.ErrorUnavailable},
-		{204, none, "", "", watch.ErrorUnavailable},
+			"", watcherr.TooLargeVersion},
+		{504, none, "Too large resource version: 9, current: 5", "", watcherr.TooLargeVersion},
+		{504, metav1.StatusReasonTimeout, "request did not complete", "", watcherr.Unavailable},
+		{500, none, "Too large resource version", "", watcherr.Unavailable},
+		{429, metav1.StatusReasonTooManyRequests, "", "", watcherr.TooManyRequests},
+		{429, none, "", "", watcherr.TooManyRequests},
+		{401, metav1.StatusReasonUnauthorized, "Unauthorized", "", watcherr.Unauthorized},
+		{401, none, "", "", watcherr.Unauthorized},
+		{403, metav1.StatusReasonForbidden, "", "", watcherr.Forbidden},
+		{403, none, "", "", watcherr.Forbidden},
+		{404, metav1.StatusReasonNotFound, "", "", watcherr.NotFound},
+		{404, none, "", "", watcherr.NotFound},
+		{400, metav1.StatusReasonBadRequest, "", "", watcherr.Invalid},
+		{400, none, "", "", watcherr.Invalid},
+		{405, metav1.StatusReasonMethodNotAllowed, "", "", watcherr.Invalid},
+		{405, none, "", "", watcherr.Invalid},
+		{406, metav1.StatusReasonNotAcceptable, "", "", watcherr.Invalid},
+		{415, metav1.StatusReasonUnsupportedMediaType, "", "", watcherr.Invalid},
+		{422, metav1.StatusReasonInvalid, "", "", watcherr.Invalid},
+		{422, none, "", "", watcherr.Invalid},
+		{500, metav1.StatusReasonInternalError, "", "", watcherr.Unavailable},
+		{503, metav1.StatusReasonServiceUnavailable, "", "", watcherr.Unavailable},
+		{502, none, "", "", watcherr.Unavailable},
+		{409, metav1.StatusReasonConflict, "", "", watcherr.Unavailable},
+		{204, none, "", "", watcherr.Unavailable},
 	} {
 		status := metav1.Status{Code: int32(tc.code), Reason: tc.reason, Message: tc.text}
 		if tc.cause != "" {
@@ -82,7 +82,7 @@ func TestStatus_hasTheRightErrorType(t *testing.T) {
 }
 
 // checkAnswer refuses a list with status.
-func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watch.ErrorType) {
+func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watcherr.Type) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", mediaType)
 		w.WriteHeader(int(status.Code))
@@ -100,7 +100,7 @@ func checkAnswer(t *testing.T, mediaType string, status metav1.Status, want watc
 }
 
 // checkErrorEvent ends a watch with an ERROR event of status.
-func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want watch.ErrorType) {
+func checkErrorEvent(t *testing.T, mediaType string, status metav1.Status, want watcherr.Type) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", mediaType+";stream=watch")
 		status.Status = metav1.StatusFailure
@@ -131,7 +131,7 @@ func TestWatch_quotesAnErrorEventWithoutAStatus(t *testing.T) {
 		}
 
 		const want = "watch pods in all namespaces: the server answered with an error and no reason: "
-		if event.Err.Type != watch.ErrorUnavailable ||
+		if event.Err.Type != watcherr.Unavailable ||
 			!strings.HasPrefix(event.Err.Message, want) ||
 			!strings.Contains(event.Err.Message, "strange") {
 			t.Errorf("the error is %s, %q; want unavailable, %q and the object",
@@ -186,7 +186,7 @@ func TestRetryAfter_isReadFromTheResponse(t *testing.T) {
 				})
 
 				err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
-				if err.RetryAfter != tc.want || err.Type != watch.ErrorTooManyRequests {
+				if err.RetryAfter != tc.want || err.Type != watcherr.TooManyRequests {
 					t.Errorf("%s, wait %s; want %s", err.Type, err.RetryAfter, tc.want)
 				}
 			})
@@ -201,32 +201,32 @@ func TestList_quotesAResponseThatIsNotFromAnAPIServer(t *testing.T) {
 		code        int
 		contentType string
 		body        string
-		kind        watch.ErrorType
+		kind        watcherr.Type
 		want        string
 	}{
 		{"a proxy's page", 502, "text/html",
 			"<html><head><Title>\n502 Bad  Gateway</title></head><body>…</body>",
-			watch.ErrorUnavailable,
+			watcherr.Unavailable,
 			`list pods in all namespaces: the server answered 502 Bad Gateway: "502 Bad Gateway"`},
-		{"plain text", 503, "text/plain", "upstream connect error\n\x1b[31mreset\n", watch.ErrorUnavailable,
+		{"plain text", 503, "text/plain", "upstream connect error\n\x1b[31mreset\n", watcherr.Unavailable,
 			`list pods in all namespaces: the server answered 503 Service Unavailable: "upstream connect error \x1b[31mreset"`},
-		{"nothing", 500, "", "", watch.ErrorUnavailable,
+		{"nothing", 500, "", "", watcherr.Unavailable,
 			`list pods in all namespaces: the server answered 500 Internal Server Error`},
 		{"a path that is not served", 404, "text/plain; charset=utf-8",
-			"404 page not found\n", watch.ErrorNotFound,
+			"404 page not found\n", watcherr.NotFound,
 			`list pods in all namespaces: the server could not find the requested resource`},
-		{"an unknown code", 599, "text/plain", "?", watch.ErrorUnavailable,
+		{"an unknown code", 599, "text/plain", "?", watcherr.Unavailable,
 			`list pods in all namespaces: the server answered 599: "?"`},
-		{"a long text", 500, "text/plain", long, watch.ErrorUnavailable,
+		{"a long text", 500, "text/plain", long, watcherr.Unavailable,
 			`list pods in all namespaces: the server answered 500 Internal Server Error: "` +
 				long[:160] + `…"`},
 		{"a Status that does not end", 403, "application/json", `{"kind":"Status","message":"no`,
-			watch.ErrorForbidden,
+			watcherr.Forbidden,
 			`list pods in all namespaces: the server answered 403 Forbidden: "{\"kind\":\"Status\",\"message\":\"no"`},
 		{"JSON that is no Status", 404, "application/json", `{"error":"no such cluster"}`,
-			watch.ErrorNotFound,
+			watcherr.NotFound,
 			`list pods in all namespaces: the server answered 404 Not Found: "{\"error\":\"no such cluster\"}"`},
-		{"a login page", 200, "text/html; charset=utf-8", "<title>Sign in</title>", watch.ErrorMalformed,
+		{"a login page", 200, "text/html; charset=utf-8", "<title>Sign in</title>", watcherr.Malformed,
 			`list pods in all namespaces: the answer is text/html; charset=utf-8 and not an API object: "Sign in"`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -293,7 +293,7 @@ func TestSource_reportsNetworkErrorsAsUnavailableWithTheirCause(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			client := connect(t, &rest.Config{Host: tc.host}, kube.Options{})
 			err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
-			if err.Type != watch.ErrorUnavailable || !tc.cause(err.Err) || err.Code != 0 {
+			if err.Type != watcherr.Unavailable || !tc.cause(err.Err) || err.Code != 0 {
 				t.Errorf("the error is %s, code %d, cause %v; want unavailable", err.Type, err.Code, err.Err)
 			}
 			if !strings.HasPrefix(err.Message, "list pods in all namespaces: ") ||
@@ -331,7 +331,7 @@ func TestSource_followsARedirectOnlyOnTheSameHost(t *testing.T) {
 			login.Config().Host + "/login",
 	} {
 		err := watchError(t, listError(t.Context(), New(client, podKind, Options{Namespace: namespace})))
-		if err.Type != watch.ErrorUnavailable || err.Message != want {
+		if err.Type != watcherr.Unavailable || err.Message != want {
 			t.Errorf("the error is %s, %q; want unavailable, %q", err.Type, err.Message, want)
 		}
 	}
@@ -371,7 +371,7 @@ func TestRequests_endWithoutAResponseInTime(t *testing.T) {
 					client := connect(t, &rest.Config{Host: "server.test", Transport: behaviour}, o)
 					start := time.Now()
 					err := watchError(t, listError(t.Context(), New(client, nodeKind, Options{})))
-					if waited := time.Since(start); waited != timeout || err.Type != watch.ErrorUnavailable {
+					if waited := time.Since(start); waited != timeout || err.Type != watcherr.Unavailable {
 						t.Errorf("after %s: %s; want unavailable after %s", waited, err.Type, timeout)
 					}
 					if want := fmt.Sprintf("list nodes: no answer within %s", timeout); err.Message != want {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Some proxies and aggregated servers refuse optional parameters such as
@@ -184,17 +184,17 @@ const failuresPerTry = 8
 func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool) {
 	// The parameters are not to blame if the context has ended, if the server asks
 	// for a pause, or if it never got the request.
-	e, ok := err.(*watch.Error)
+	e, ok := err.(*watcherr.Error)
 	if !ok || e.RetryAfter > 0 || neterr.IsRefused(e) {
 		return false
 	}
 
 	switch e.Type {
-	case watch.ErrorExpired, watch.ErrorTooLargeVersion, watch.ErrorTooManyRequests,
-		watch.ErrorUnauthorized, watch.ErrorNotFound:
+	case watcherr.Expired, watcherr.TooLargeVersion, watcherr.TooManyRequests,
+		watcherr.Unauthorized, watcherr.NotFound:
 		// These errors have causes other than the optional parameters.
 		return false
-	case watch.ErrorInvalid:
+	case watcherr.Invalid:
 		// The server blames the parameters, so try at the first failure.
 		n := h.failures.Add(1)
 		return n%failuresPerTry == 1
@@ -210,7 +210,7 @@ func (h *requestHistory) recordFailure(err error, last *fallback) (tryPlain bool
 
 // statusCode returns the HTTP code of a failure, or 0.
 func statusCode(err error) int {
-	if e, ok := err.(*watch.Error); ok {
+	if e, ok := err.(*watcherr.Error); ok {
 		return int(e.Code)
 	}
 	return 0

@@ -30,7 +30,7 @@ const (
 // the function each with every object, which is valid only during that call.
 //
 // Fetch stops at the first error, even if only one object is unreadable. It may
-// have passed on some objects by then. The error is a *watch.Error, or the
+// have passed on some objects by then. The error is a *watcherr.Error, or the
 // cause of ctx or of a timeout.
 func (s *Source) Fetch(ctx context.Context, each func(*wire.Object)) (version string, err error) {
 	page := protocol.ListOptions{Limit: fetchPageSize}
@@ -74,7 +74,7 @@ func (s *Source) fetchPage(
 // exist.
 //
 // Lookup sends a list rather than a GET, so it needs no further permission. It
-// does not wait for the rate limit. The error is a *watch.Error, or the cause
+// does not wait for the rate limit. The error is a *watcherr.Error, or the cause
 // of ctx.
 func (s *Source) Lookup(ctx context.Context, k watch.Key) (uid string, exists bool, err error) {
 	// No object can have a name or namespace that is invalid in a path.

@@ -21,10 +21,10 @@ import (
 	"k8s.io/client-go/rest"
 	restwatch "k8s.io/client-go/rest/watch"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -128,12 +128,12 @@ func listError(ctx context.Context, source protocol.Source) error {
 	}
 }
 
-// watchError fails the test unless err is a *watch.Error.
-func watchError(t testing.TB, err error) *watch.Error {
+// watchError fails the test unless err is a *watcherr.Error.
+func watchError(t testing.TB, err error) *watcherr.Error {
 	t.Helper()
-	e, ok := err.(*watch.Error)
+	e, ok := err.(*watcherr.Error)
 	if !ok {
-		t.Fatalf("the error is %T (%v); want a *watch.Error", err, err)
+		t.Fatalf("the error is %T (%v); want a *watcherr.Error", err, err)
 	}
 	return e
 }

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file sends a single list or watch over HTTP. It does not use client-go's
@@ -29,8 +29,8 @@ func (s *Source) validateNamespace(r connection.Request) error {
 	if len(problems) == 0 {
 		return nil
 	}
-	return &watch.Error{
-		Type:    watch.ErrorInvalid,
+	return &watcherr.Error{
+		Type:    watcherr.Invalid,
 		Message: r.String() + ": the namespace " + strings.Join(problems, ", "),
 	}
 }
@@ -56,7 +56,7 @@ func (s *Source) openForm(
 
 // getResponseBody sends a GET request and returns the body of a successful
 // response. A request with verbList first waits for the rate limit, unless it
-// has SkipRateLimit. The error is a *watch.Error, or the cause of ctx.
+// has SkipRateLimit. The error is a *watcherr.Error, or the cause of ctx.
 func (s *Source) getResponseBody(
 	ctx context.Context, r connection.Request, target *url.URL, accept string,
 ) (*responseBody, error) {

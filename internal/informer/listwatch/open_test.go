@@ -14,10 +14,10 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/ktesting"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // silentBody is a body without data. It ends with its request.
@@ -173,7 +173,7 @@ func TestRequests_failIfTheRateLimitExceedsTheDeadline(t *testing.T) {
 		// The first list takes the only token, and the next token is 1,000 s away.
 		source := New(client, podKind, Options{})
 		listError(ctx, source)
-		if err := watchError(t, listError(ctx, source)); err.Type != watch.ErrorUnavailable {
+		if err := watchError(t, listError(ctx, source)); err.Type != watcherr.Unavailable {
 			t.Errorf("the error is %s (%v); want unavailable", err.Type, err)
 		}
 	})
@@ -243,7 +243,7 @@ func TestRequests_rejectAResponseAtTheTimeout(t *testing.T) {
 		}, kube.Options{})
 
 		stream, err := New(client, podKind, Options{}).Watch(t.Context(), protocol.WatchOptions{})
-		if stream != nil || watchError(t, err).Type != watch.ErrorUnavailable || body.closed != 1 {
+		if stream != nil || watchError(t, err).Type != watcherr.Unavailable || body.closed != 1 {
 			t.Errorf("Watch = %v, %v, body closed %d times; want no stream, unavailable, once",
 				stream, err, body.closed)
 		}

@@ -12,9 +12,9 @@ import (
 	"k8s.io/client-go/discovery"
 
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // An optional kind (Options.Optional) is one whose CRD may not be installed.
@@ -93,8 +93,8 @@ func (s *Source) resolveResource(
 	failed, _ := discovery.GroupDiscoveryFailedErrorGroups(missing.Err)
 	for version, reason := range failed {
 		if version.Group == gvr.Group {
-			return kind, &watch.Error{
-				Type:    watch.ErrorUnavailable,
+			return kind, &watcherr.Error{
+				Type:    watcherr.Unavailable,
 				Code:    http.StatusServiceUnavailable,
 				Message: "discover " + version.String() + ": " + reason.Error(),
 			}
@@ -152,7 +152,7 @@ func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 	if missing, ok := errors.AsType[*kube.NoKindError](err); ok {
 		return kindGoneError(r, missing)
 	}
-	if failure, ok := errors.AsType[*watch.Error](err); ok && failure.Type == watch.ErrorForbidden {
+	if failure, ok := errors.AsType[*watcherr.Error](err); ok && failure.Type == watcherr.Forbidden {
 		// Let the reflector tell a forbidden discovery from a forbidden list.
 		marked := *failure
 		marked.Err = errors.Join(protocol.ErrDiscovery, failure.Err)
@@ -168,9 +168,9 @@ func (s *Source) confirmKind(ctx context.Context, r connection.Request) error {
 }
 
 // kindGoneError returns the error of a request for a kind that discovery lacks.
-func kindGoneError(r connection.Request, missing *kube.NoKindError) *watch.Error {
-	return &watch.Error{
-		Type:    watch.ErrorNotFound,
+func kindGoneError(r connection.Request, missing *kube.NoKindError) *watcherr.Error {
+	return &watcherr.Error{
+		Type:    watcherr.NotFound,
 		Message: r.String() + ": " + missing.Error(),
 		Err:     errors.Join(missing, protocol.ErrKindGone),
 	}

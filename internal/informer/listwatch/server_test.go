@@ -16,11 +16,11 @@ import (
 	"k8s.io/client-go/dynamic"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // apiOf starts a server and returns it with a client.
@@ -194,7 +194,7 @@ func TestList_leavesSelectorsToTheServer(t *testing.T) {
 	}
 
 	err := watchError(t, listError(t.Context(), New(client, podKind, Options{LabelSelector: "a in ("})))
-	if err.Type != watch.ErrorInvalid {
+	if err.Type != watcherr.Invalid {
 		t.Errorf("a selector that does not parse: %s (%v); want invalid", err.Type, err)
 	}
 }
@@ -260,7 +260,7 @@ func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 	create(t, server, newPod("c"))
 	server.Compact()
 
-	checkRefused := func(name string, err error, want watch.ErrorType) {
+	checkRefused := func(name string, err error, want watcherr.Type) {
 		t.Helper()
 		if e := watchError(t, err); e.Type != want {
 			t.Errorf("%s: %s (%v); want %s", name, e.Type, e, want)
@@ -269,10 +269,10 @@ func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 
 	_, token := list.Meta()
 	_, err = source.List(t.Context(), protocol.ListOptions{Continue: token, Limit: 1})
-	checkRefused("a token that is too old", err, watch.ErrorExpired)
+	checkRefused("a token that is too old", err, watcherr.Expired)
 
 	_, err = source.List(t.Context(), protocol.ListOptions{ResourceVersion: "1000000"})
-	checkRefused("a version that is too large", err, watch.ErrorTooLargeVersion)
+	checkRefused("a version that is too large", err, watcherr.TooLargeVersion)
 
 	// A server may refuse the request, or accept it and send an ERROR event.
 	stream, err := source.Watch(t.Context(), protocol.WatchOptions{ResourceVersion: "1"})
@@ -284,26 +284,26 @@ func TestSource_classifiesVersionsThatTheServerCannotServe(t *testing.T) {
 		}
 		err = event.Err
 	}
-	checkRefused("a watch from a version that is too old", err, watch.ErrorExpired)
+	checkRefused("a watch from a version that is too old", err, watcherr.Expired)
 }
 
 func TestSource_classifiesFaultsOfTheServer(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault harktest.Fault
-		want  watch.ErrorType
+		want  watcherr.Type
 	}{
-		{"forbidden", harktest.Fault{Code: 403}, watch.ErrorForbidden},
-		{"unauthorized", harktest.Fault{Code: 401}, watch.ErrorUnauthorized},
+		{"forbidden", harktest.Fault{Code: 403}, watcherr.Forbidden},
+		{"unauthorized", harktest.Fault{Code: 401}, watcherr.Unauthorized},
 		{
 			"too many requests",
 
 			harktest.Fault{Code: 429, RetryAfter: 7 * time.Second},
-			watch.ErrorTooManyRequests,
+			watcherr.TooManyRequests,
 		},
-		{"an internal error", harktest.Fault{Code: 500}, watch.ErrorUnavailable},
-		{"no answer at all", harktest.Fault{Refuse: true}, watch.ErrorUnavailable},
-		{"a cut within the body", harktest.Fault{CutAfterBytes: 40}, watch.ErrorUnavailable},
+		{"an internal error", harktest.Fault{Code: 500}, watcherr.Unavailable},
+		{"no answer at all", harktest.Fault{Refuse: true}, watcherr.Unavailable},
+		{"a cut within the body", harktest.Fault{CutAfterBytes: 40}, watcherr.Unavailable},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			server, client := apiOf(t, harktest.Options{})
@@ -324,14 +324,14 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		fault harktest.Fault
-		want  watch.ErrorType
+		want  watcherr.Type
 	}{
-		{"a cut within an event", harktest.Fault{AfterEvents: 1, CutEvent: true}, watch.ErrorUnavailable},
+		{"a cut within an event", harktest.Fault{AfterEvents: 1, CutEvent: true}, watcherr.Unavailable},
 		{
 			"an object that does not decode",
 
 			harktest.Fault{AfterEvents: 1, MalformedEvent: true},
-			watch.ErrorBadObject,
+			watcherr.BadObject,
 		},
 		{
 			"an expired version, as an event",
@@ -342,7 +342,7 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 				Code:        410,
 				Reason:      metav1.StatusReasonExpired,
 			},
-			watch.ErrorExpired,
+			watcherr.Expired,
 		},
 	} {
 		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
@@ -372,7 +372,7 @@ func TestWatch_classifiesFaultsWithinTheStream(t *testing.T) {
 				}
 
 				// Only a bad object leaves the rest of the stream readable.
-				if tc.want == watch.ErrorBadObject {
+				if tc.want == watcherr.BadObject {
 					if event, err := stream.Next(); err != nil || event.Object.Key().Name != "c" {
 						t.Errorf("the event after it is %+v, %v; want c", event, err)
 					}
@@ -386,7 +386,7 @@ func TestList_reportsARefusedConnectionAsUnavailable(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{})
 	up := server.GoDown()
 	err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
-	if err.Type != watch.ErrorUnavailable || !strings.Contains(err.Message, "was refused") {
+	if err.Type != watcherr.Unavailable || !strings.Contains(err.Message, "was refused") {
 		t.Errorf("%s, %q; want unavailable, and that it was refused", err.Type, err.Message)
 	}
 
@@ -405,7 +405,7 @@ func TestList_timesOutOnASilentServer(t *testing.T) {
 
 		start := time.Now()
 		err := watchError(t, listError(t.Context(), New(client, podKind, Options{})))
-		if err.Type != watch.ErrorUnavailable || time.Since(start) != 2*time.Minute {
+		if err.Type != watcherr.Unavailable || time.Since(start) != 2*time.Minute {
 			t.Errorf("%s after %s; want unavailable after %s", err.Type, time.Since(start), 2*time.Minute)
 		}
 	})

@@ -182,7 +182,7 @@ const (
 	verbLookup = "look up" // the list of Lookup, which skips the rate limit
 )
 
-// List opens a list, or one page of it. It returns a *watch.Error if the
+// List opens a list, or one page of it. It returns a *watcherr.Error if the
 // request fails, or the cause of ctx.
 func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.ListStream, error) {
 	request := connection.Request{Verb: verbList, SkipRateLimit: o.VersionOnly, IsRetry: o.IsRetry}
@@ -193,7 +193,7 @@ func (s *Source) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 	return newListStream(b, s.readOptions), nil
 }
 
-// Watch opens a watch. It returns a *watch.Error if the request fails, or the
+// Watch opens a watch. It returns a *watcherr.Error if the request fails, or the
 // cause of ctx.
 func (s *Source) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.Stream, error) {
 	request := connection.Request{Verb: verbWatch}

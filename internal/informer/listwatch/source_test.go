@@ -16,12 +16,12 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
@@ -151,7 +151,7 @@ func TestList_rejectsANamespaceThatIsAPath(t *testing.T) {
 	client := serve(t, func(w http.ResponseWriter, r *http.Request) { t.Errorf("%s was requested", r.URL) })
 	for _, namespace := range []string{"..", ".", "a/b", "a%2fb"} {
 		err := listError(t.Context(), New(client, podKind, Options{Namespace: namespace}))
-		if e := watchError(t, err); e.Type != watch.ErrorInvalid {
+		if e := watchError(t, err); e.Type != watcherr.Invalid {
 			t.Errorf("namespace %q: %s; want invalid", namespace, e.Type)
 		}
 	}
@@ -241,7 +241,7 @@ func TestList_reportsACutCompressedBodyAsUnavailable(t *testing.T) {
 	})
 
 	err := listError(t.Context(), New(client, podKind, Options{}))
-	if e := watchError(t, err); e.Type != watch.ErrorUnavailable ||
+	if e := watchError(t, err); e.Type != watcherr.Unavailable ||
 		!strings.Contains(e.Message, "connection was lost") {
 		t.Errorf("the error is %s, %q; want unavailable, and that the connection was lost", e.Type, e.Message)
 	}
@@ -289,7 +289,7 @@ func TestSource_namesTheVersionThatIsServed(t *testing.T) {
 	_, err := New(replaced(t), widgetKind, Options{}).List(t.Context(), protocol.ListOptions{})
 	want := "list widgets.example.com in all namespaces: " +
 		`the server doesn't have a resource type "widgets" in group "example.com" and version "v1", but in version "v2"`
-	if e := watchError(t, err); e.Type != watch.ErrorNotFound || e.Message != want {
+	if e := watchError(t, err); e.Type != watcherr.NotFound || e.Message != want {
 		t.Errorf("the error is %s, %q; want %q", e.Type, e.Message, want)
 	}
 }

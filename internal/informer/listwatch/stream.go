@@ -3,6 +3,7 @@ package listwatch
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
@@ -126,12 +127,12 @@ func (s *Source) ApplyView(object *wire.Object) *wire.Object {
 }
 
 // IdentityOf returns an object with only the fields that Options.IdentityOnly
-// keeps. It shares no memory with the original. The error is a *watch.Error of
-// type ErrorBadObject.
+// keeps. It shares no memory with the original. The error is a *watcherr.Error of
+// type BadObject.
 func IdentityOf(object *wire.Object) (*wire.Object, error) {
 	whole, err := codec.As[metav1.PartialObjectMetadata](object)
 	if err != nil {
-		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
+		return nil, &watcherr.Error{Type: watcherr.BadObject, Message: err.Error(), Err: err}
 	}
 
 	var kept metav1.PartialObjectMetadata
@@ -151,7 +152,7 @@ func IdentityOf(object *wire.Object) (*wire.Object, error) {
 
 	identity, err := codec.Encode(&kept)
 	if err != nil {
-		return nil, &watch.Error{Type: watch.ErrorBadObject, Message: err.Error(), Err: err}
+		return nil, &watcherr.Error{Type: watcherr.BadObject, Message: err.Error(), Err: err}
 	}
 	return identity, nil
 }

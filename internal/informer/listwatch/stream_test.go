@@ -17,11 +17,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // open opens a watch of pods.
@@ -139,7 +139,7 @@ func TestWatch_reportsATruncatedStream(t *testing.T) {
 					}
 					return
 				}
-				if e := watchError(t, err); e.Type != watch.ErrorUnavailable ||
+				if e := watchError(t, err); e.Type != watcherr.Unavailable ||
 					!strings.Contains(e.Message, "connection was lost") {
 					t.Errorf("the end is %s, %q; want unavailable, and that the connection was lost",
 						e.Type, e.Message)
@@ -163,7 +163,7 @@ func TestWatch_goesOnAfterABadFrame(t *testing.T) {
 		stream := open(t, client)
 		stream.Next()
 		_, err := stream.Next()
-		if e := watchError(t, err); e.Type != watch.ErrorBadObject {
+		if e := watchError(t, err); e.Type != watcherr.BadObject {
 			t.Errorf("the second frame: %s; want a bad object", e.Type)
 		}
 
@@ -189,7 +189,7 @@ func TestWatch_reportsAFrameOverTheLimitAsABadObject(t *testing.T) {
 		defer stream.Close()
 
 		_, err = stream.Next()
-		if e := watchError(t, err); e.Type != watch.ErrorBadObject {
+		if e := watchError(t, err); e.Type != watcherr.BadObject {
 			t.Errorf("the huge frame: %s (%v); want a bad object", e.Type, err)
 		}
 
@@ -203,15 +203,15 @@ func TestWatch_reportsBytesThatAreNotFrames(t *testing.T) {
 	for _, tc := range []struct {
 		mediaType string
 		body      string
-		want      watch.ErrorType
+		want      watcherr.Type
 	}{
-		{wire.ContentTypeJSON, "<html>not what the header says</html>", watch.ErrorMalformed},
+		{wire.ContentTypeJSON, "<html>not what the header says</html>", watcherr.Malformed},
 
 		// The length of this frame is valid, so only its object is bad.
-		{wire.ContentTypeProtobuf, "\x00\x00\x00\x04\xff\xff\xff\xff", watch.ErrorBadObject},
+		{wire.ContentTypeProtobuf, "\x00\x00\x00\x04\xff\xff\xff\xff", watcherr.BadObject},
 
 		// This length announces more bytes than the stream has.
-		{wire.ContentTypeProtobuf, "\xff\xff\xff\xff", watch.ErrorUnavailable},
+		{wire.ContentTypeProtobuf, "\xff\xff\xff\xff", watcherr.Unavailable},
 	} {
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", tc.mediaType)
@@ -251,7 +251,7 @@ func TestClose_makesABlockedNextReturn(t *testing.T) {
 		}()
 		synctest.Wait()
 		stream.Close()
-		if err := watchError(t, <-blocked); err.Type != watch.ErrorUnavailable || !errors.Is(err, net.ErrClosed) {
+		if err := watchError(t, <-blocked); err.Type != watcherr.Unavailable || !errors.Is(err, net.ErrClosed) {
 			t.Errorf("the blocked Next returned %s, %v; want that it was closed", err.Type, err)
 		}
 

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 // This file is the part of the reflector's state machine (see machine.go) that
@@ -23,7 +23,7 @@ import (
 // retryAfterFailure counts a failure and pauses before the next request. The
 // pause grows slowly if the error allows early retries, and exponentially
 // otherwise.
-func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
+func (m *machine) retryAfterFailure(err *watcherr.Error, out *effects) {
 	// After a failure, silence may mean a dead connection, so the next watch gets
 	// an idle timeout even if the kind has no bookmarks. That timeout leads to a
 	// check.
@@ -45,7 +45,7 @@ func (m *machine) retryAfterFailure(err *watch.Error, out *effects) {
 // allowsEarlyRetry reports whether early retries do no harm. That is so if the
 // server has said by Retry-After when to come back, or if the network has
 // failed rather than the server.
-func allowsEarlyRetry(err *watch.Error) bool {
+func allowsEarlyRetry(err *watcherr.Error) bool {
 	// The machine must not import package net, so it recognizes the errors of
 	// sockets by this method of net.Error.
 	var network interface{ Timeout() bool }
@@ -67,7 +67,7 @@ func (m *machine) backOff(atLeast time.Duration, out *effects) {
 
 // backOffAfter is backOff for a request that has failed with err. If its retry
 // is costly, the pause is up to twice as long, at random, as in client-go.
-func (m *machine) backOffAfter(err *watch.Error, out *effects) {
+func (m *machine) backOffAfter(err *watcherr.Error, out *effects) {
 	atLeast := err.RetryAfter
 	if m.isRetryCostly(err) {
 		delay := min(m.settings.backoff(m.failures-m.earlyRetries+1), maxSpread)
@@ -80,7 +80,7 @@ func (m *machine) backOffAfter(err *watch.Error, out *effects) {
 // will probably wait for the program's rate limiter. After a Retry-After that
 // includes a watch: client-go's REST client repeats it up to ten times, and each
 // repetition takes a token.
-func (m *machine) isRetryCostly(err *watch.Error) bool {
+func (m *machine) isRetryCostly(err *watcherr.Error) bool {
 	return m.settings.likeClientGo && (m.phase == PhaseListing || err.RetryAfter > 0)
 }
 

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file is the part of the reflector's state machine (see machine.go) that
@@ -120,8 +120,8 @@ func (m *machine) isWatchRefused() bool {
 
 // isRefusal reports whether the failure of a watch is likely to last. That is
 // any failure except a 429 and a brief fault of the network.
-func (m *machine) isRefusal(err *watch.Error) bool {
-	if err.Type == watch.ErrorTooManyRequests {
+func (m *machine) isRefusal(err *watcherr.Error) bool {
+	if err.Type == watcherr.TooManyRequests {
 		return false
 	}
 
@@ -130,7 +130,7 @@ func (m *machine) isRefusal(err *watch.Error) bool {
 }
 
 // handleCheckFailure handles a check that failed or timed out.
-func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) handleCheckFailure(err *watcherr.Error, now time.Time, out *effects) {
 	// Without a watchFailure, the check was made to rule out a restore, and not to
 	// see whether lists can replace watches.
 	followsOutage := m.watchFailure == nil && m.wasUnreachable
@@ -142,7 +142,7 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 	// Have the check repeated if a restore is possible. That includes watches that
 	// found the server unavailable: behind a load balancer, a server that is down
 	// for a restore causes that error instead of a refused connection.
-	wasUnavailable := m.watchFailure != nil && m.watchFailure.Type == watch.ErrorUnavailable
+	wasUnavailable := m.watchFailure != nil && m.watchFailure.Type == watcherr.Unavailable
 	if m.watchFailure == nil || (wasUnavailable && m.checksAfterOutage()) {
 		m.checkFailure = err
 	}
@@ -164,11 +164,11 @@ func (m *machine) handleCheckFailure(err *watch.Error, now time.Time, out *effec
 // watches, although the check has failed with err. If it has failed in the same
 // way as the watch, both suffer from one fault, and the watch can resume when
 // that ends.
-func (m *machine) listsMayWork(err *watch.Error) bool {
+func (m *machine) listsMayWork(err *watcherr.Error) bool {
 	// A server that is starting forbids even the watches that have worked before.
 	cause := m.watchFailure.Type
-	mayBeOutage := cause == watch.ErrorUnavailable || cause == watch.ErrorUnauthorized ||
-		(cause == watch.ErrorForbidden && m.sawBookmark)
+	mayBeOutage := cause == watcherr.Unavailable || cause == watcherr.Unauthorized ||
+		(cause == watcherr.Forbidden && m.sawBookmark)
 
 	// Neither the server nor the network has failed such a check.
 	mayBeUnsent := m.settings.likeClientGo && err.Code == 0 && !allowsEarlyRetry(err)
@@ -206,7 +206,7 @@ func (m *machine) continueAfterCheck(now time.Time, out *effects) {
 // takeFailedCheck returns the error of a check that the caller must repeat
 // beside the running watch, or nil. The caller is responsible for that check
 // from then on, so the machine forgets both the failure and the outage.
-func (m *machine) takeFailedCheck() *watch.Error {
+func (m *machine) takeFailedCheck() *watcherr.Error {
 	failure := m.checkFailure
 	if failure == nil || m.phase != PhaseWatching {
 		return nil

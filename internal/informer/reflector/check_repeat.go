@@ -6,11 +6,11 @@ import (
 	"io"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
-	"github.com/gocampus/hark/watch"
 )
 
 // A check asks for the server's version, to find out whether the server was
@@ -113,7 +113,7 @@ func (r *Reflector) checkUntilAnswered(ctx context.Context, known wire.Version, 
 // checks have been failing, because a Role may forbid lists for good.
 func pauseBeforeCheck(backoff, failingFor time.Duration, err error) time.Duration {
 	delay := max(backoff, min(failingFor/4, maxCheckPause))
-	if failure, ok := errors.AsType[*watch.Error](err); ok {
+	if failure, ok := errors.AsType[*watcherr.Error](err); ok {
 		delay = max(delay, capRetryAfter(failure.RetryAfter))
 	}
 	return delay
@@ -142,8 +142,8 @@ func (r *Reflector) fetchVersion(ctx context.Context, limit time.Duration) (wire
 			return wire.ParseVersion(version), nil
 		}
 
-		failure, ok := errors.AsType[*watch.Error](err)
-		isBadObject := ok && failure.Type == watch.ErrorBadObject
+		failure, ok := errors.AsType[*watcherr.Error](err)
+		isBadObject := ok && failure.Type == watcherr.BadObject
 		if err != nil && !isBadObject {
 			return wire.Version{}, err
 		}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file is the part of the reflector's state machine (see machine.go) that
@@ -29,7 +29,7 @@ const (
 // handleFailure decides which request follows a failed one, and when. All cases
 // after the first two are about a failed list, except that a check which finds
 // the kind gone is treated like a list that does.
-func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) handleFailure(err *watcherr.Error, now time.Time, out *effects) {
 	switch {
 	case m.phase == PhaseWatching:
 		m.handleWatchFailure(err, now, out)
@@ -43,9 +43,9 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 		// A consistent read names no version that the server could refuse.
 		m.consistent = true
 		m.openNextRequest(now, out)
-	case err.Type == watch.ErrorNotFound:
+	case err.Type == watcherr.NotFound:
 		m.handleMissingKind(err, now, out)
-	case err.Type == watch.ErrorForbidden:
+	case err.Type == watcherr.Forbidden:
 		m.suspendAfterGrace(err, now, out)
 		m.retryList(err, out)
 	case err.Code == statusServiceUnavailable, m.isFirstListBroken(err):
@@ -58,9 +58,9 @@ func (m *machine) handleFailure(err *watch.Error, now time.Time, out *effects) {
 }
 
 // handleStreamRefusal replaces a streaming list that has failed by a LIST.
-func (m *machine) handleStreamRefusal(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) handleStreamRefusal(err *watcherr.Error, now time.Time, out *effects) {
 	// Only a refusal of the parameters rules streaming lists out for good.
-	m.noStream = err.Type == watch.ErrorInvalid
+	m.noStream = err.Type == watcherr.Invalid
 	m.list.skipStreaming = true
 
 	var delay time.Duration
@@ -74,7 +74,7 @@ func (m *machine) handleStreamRefusal(err *watch.Error, now time.Time, out *effe
 // It plans a consistent list after the backoff, and tells the users of an
 // optional kind. The sink keeps its objects, because a server that is starting
 // answers "not found" too.
-func (m *machine) handleMissingKind(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) handleMissingKind(err *watcherr.Error, now time.Time, out *effects) {
 	m.forbiddenGraceEnd = time.Time{}
 	m.wasMissing = true
 	m.suspendIfOptional(err, out)
@@ -87,7 +87,7 @@ func (m *machine) handleMissingKind(err *watch.Error, now time.Time, out *effect
 }
 
 // retryList chooses the form of the next try of a failed list, and pauses.
-func (m *machine) retryList(err *watch.Error, out *effects) {
+func (m *machine) retryList(err *watcherr.Error, out *effects) {
 	// The retry starts from the beginning, and might fail at a later page again.
 	if isLaterPage := m.list.token != ""; isLaterPage {
 		m.list.unpaged = true
@@ -106,7 +106,7 @@ func (m *machine) retryList(err *watch.Error, out *effects) {
 
 // retriesWithoutStreaming reports whether the retry of a failed list must be a
 // LIST, rather than a streaming list.
-func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
+func (m *machine) retriesWithoutStreaming(err *watcherr.Error) bool {
 	switch {
 	case neterr.IsRefused(err):
 		// The server never got the request, so its form was not the cause.
@@ -123,13 +123,13 @@ func (m *machine) retriesWithoutStreaming(err *watch.Error) bool {
 
 	// A streaming list has failed. After a first 429 it gets another try, because
 	// a LIST costs an overloaded server more.
-	return err.Type != watch.ErrorTooManyRequests || m.failures > 0
+	return err.Type != watcherr.TooManyRequests || m.failures > 0
 }
 
 // suspendIfOptional lets the users of an optional kind go on without it, if err
 // is a reason for that. The kind then counts as synced, and the next list is a
 // consistent read.
-func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
+func (m *machine) suspendIfOptional(err *watcherr.Error, out *effects) {
 	if m.isOptionalFor(err) {
 		m.synced = true
 		m.consistent = true
@@ -139,7 +139,7 @@ func (m *machine) suspendIfOptional(err *watch.Error, out *effects) {
 
 // suspendAfterGrace is suspendIfOptional for a forbidden list: see
 // Options.ForbiddenGrace.
-func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) suspendAfterGrace(err *watcherr.Error, now time.Time, out *effects) {
 	// The first forbidden list starts the grace period. Before the first sync that
 	// period is empty.
 	if m.forbiddenGraceEnd.IsZero() {
@@ -159,8 +159,8 @@ func (m *machine) suspendAfterGrace(err *watch.Error, now time.Time, out *effect
 
 // isOptionalFor reports whether the users of the kind go on without it after
 // the failure err: see Options.OnUnavailable and Options.OnlyForbidden.
-func (m *machine) isOptionalFor(err *watch.Error) bool {
-	if m.settings.onlyForbidden && err.Type != watch.ErrorForbidden {
+func (m *machine) isOptionalFor(err *watcherr.Error) bool {
+	if m.settings.onlyForbidden && err.Type != watcherr.Forbidden {
 		return m.isFirstListBroken(err)
 	}
 	return m.settings.optional
@@ -169,7 +169,7 @@ func (m *machine) isOptionalFor(err *watch.Error) bool {
 // isFirstListBroken reports whether, with Options.Dispensable, the first list
 // has failed with a 5xx, and the fallback to resourceVersion=0 has failed too
 // or is not allowed.
-func (m *machine) isFirstListBroken(err *watch.Error) bool {
+func (m *machine) isFirstListBroken(err *watcherr.Error) bool {
 	if !m.settings.dispensable || !m.listedAt.IsZero() {
 		return false
 	}
@@ -181,7 +181,7 @@ func (m *machine) isFirstListBroken(err *watch.Error) bool {
 // request that takes the place of the failed one. The loop then does not
 // publish err as a failure, but waits for the result of that request. It must
 // be called before step.
-func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
+func (m *machine) hasFallbackRequest(err *watcherr.Error, now time.Time) bool {
 	// A watch or a list follows a failed check, and a failed proof (see
 	// proof.go). But that the kind is gone is an answer in itself.
 	if m.phase == PhaseChecking || m.proof.isRunning() {
@@ -193,7 +193,7 @@ func (m *machine) hasFallbackRequest(err *watch.Error, now time.Time) bool {
 
 // needsUnpagedList reports whether err ends a list after its first page, and a
 // list without pages follows at once.
-func (m *machine) needsUnpagedList(err *watch.Error) bool {
+func (m *machine) needsUnpagedList(err *watcherr.Error) bool {
 	if m.phase != PhaseListing || m.list.token == "" {
 		return false
 	}
@@ -202,19 +202,19 @@ func (m *machine) needsUnpagedList(err *watch.Error) bool {
 
 // isHealthyWatchCut reports whether a watch that worked lost its connection
 // without an error from the server, as when a proxy cuts it.
-func (m *machine) isHealthyWatchCut(err *watch.Error, now time.Time) bool {
-	isConnectionFailure := err.Type == watch.ErrorUnavailable && err.Code == 0
+func (m *machine) isHealthyWatchCut(err *watcherr.Error, now time.Time) bool {
+	isConnectionFailure := err.Type == watcherr.Unavailable && err.Code == 0
 	return isConnectionFailure && m.watchEndIsNormal(now)
 }
 
 // needsListFallback reports whether err ends a streaming list, and LIST follows
 // at once. Servers refuse streaming lists with all kinds of errors, so only the
 // LIST's failure is reported.
-func (m *machine) needsListFallback(err *watch.Error) bool {
+func (m *machine) needsListFallback(err *watcherr.Error) bool {
 	switch {
 	case m.phase != PhaseStreaming, neterr.IsRefused(err):
 		return false
-	case err.Type == watch.ErrorExpired, err.Type == watch.ErrorTooLargeVersion:
+	case err.Type == watcherr.Expired, err.Type == watcherr.TooLargeVersion:
 		// If the request has named a version, that is the cause, and a LIST would
 		// fail in the same way. Otherwise the server's cache lags, and client-go
 		// waits for it.
@@ -222,37 +222,37 @@ func (m *machine) needsListFallback(err *watch.Error) bool {
 		return m.list.minVersion == "" && !waitsForCache
 	case m.settings.likeClientGo:
 		// client-go falls back after any other error, even one with a Retry-After.
-		return err.Type != watch.ErrorTooManyRequests
+		return err.Type != watcherr.TooManyRequests
 	}
 
 	return !asksForPause(err)
 }
 
 // versionRefused reports whether an error may be a refusal of the requested
-// resourceVersion. ErrorInvalid does not say which parameter was refused.
-func versionRefused(t watch.ErrorType) bool {
-	return t == watch.ErrorExpired || t == watch.ErrorTooLargeVersion || t == watch.ErrorInvalid
+// resourceVersion. Invalid does not say which parameter was refused.
+func versionRefused(t watcherr.Type) bool {
+	return t == watcherr.Expired || t == watcherr.TooLargeVersion || t == watcherr.Invalid
 }
 
 // handleWatchFailure handles a watch that broke or could not be opened. If the
 // server refuses the version, a list follows. Earlier failures do not make the
 // pause before that list longer, because the refusal shows that the server
 // works.
-func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) handleWatchFailure(err *watcherr.Error, now time.Time, out *effects) {
 	// Any outage may be a restore from a backup.
 	if neterr.IsRefused(err) && m.checksAfterOutage() {
 		m.wasUnreachable = true
 	}
-	if err.Type == watch.ErrorUnavailable && m.answeredAt.IsZero() {
+	if err.Type == watcherr.Unavailable && m.answeredAt.IsZero() {
 		m.mayHaveDiverged = true
 	}
 
-	isMissingOrForbidden := err.Type == watch.ErrorNotFound || err.Type == watch.ErrorForbidden
+	isMissingOrForbidden := err.Type == watcherr.NotFound || err.Type == watcherr.Forbidden
 	switch {
 	case versionRefused(err.Type):
 		// A list accepts an expired version as its minimum, but not one that is
 		// invalid or too large.
-		if err.Type != watch.ErrorExpired {
+		if err.Type != watcherr.Expired {
 			m.consistent = true
 		}
 		m.scheduleRelist(now, m.settings.backoff)
@@ -264,7 +264,7 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 		m.consistent = true
 		m.scheduleRelist(now, m.settings.backoff)
 		m.openAfter(m.nextListAt.Sub(now), now, out)
-	case err.Type == watch.ErrorNotFound:
+	case err.Type == watcherr.NotFound:
 		// A list shows whether the kind is gone.
 		m.consistent = true
 		m.scheduleRelist(now, m.settings.backoff)
@@ -278,7 +278,7 @@ func (m *machine) handleWatchFailure(err *watch.Error, now time.Time, out *effec
 // with err. For a regular end err is errEnded, and for a timeout errSilent. The
 // request is sent at once if the watch was healthy, and else after a pause or a
 // check.
-func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) reopenAfterWatch(err *watcherr.Error, now time.Time, out *effects) {
 	healthy := m.watchWasHealthy(now) || m.isHealthyWatchCut(err, now)
 	if healthy {
 		m.resetFailures()
@@ -318,7 +318,7 @@ func (m *machine) reopenAfterWatch(err *watch.Error, now time.Time, out *effects
 // isWatchLost reports whether, with Options.LikeClientGo, a list must follow a
 // watch that ended with err. That is so if client-go would list, and a new
 // watch is not certain to deliver the changes that this one has missed.
-func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
+func (m *machine) isWatchLost(err *watcherr.Error, now time.Time) bool {
 	// An API server replays all changes since a real version, so the next watch
 	// misses nothing. The remaining cases follow client-go, which lists after a
 	// very short watch without events, and after any error but a 429 or a refused
@@ -330,7 +330,7 @@ func (m *machine) isWatchLost(err *watch.Error, now time.Time) bool {
 	case err == errEnded, err == errSilent:
 		return !m.hasDelivered && !m.watchEndIsNormal(now)
 	}
-	return err.Type != watch.ErrorTooManyRequests && !neterr.IsRefused(err)
+	return err.Type != watcherr.TooManyRequests && !neterr.IsRefused(err)
 }
 
 // checkInterval is how long watches may fail before the machine checks whether
@@ -340,7 +340,7 @@ const checkInterval = 15 * time.Second
 // retryWatchOrCheck handles a watch that failed soon after it was opened. At
 // first the watch is retried after a pause. If watches keep failing, a check
 // shows whether lists can take their place.
-func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effects) {
+func (m *machine) retryWatchOrCheck(err *watcherr.Error, now time.Time, out *effects) {
 	if m.uncheckedSince.IsZero() {
 		m.uncheckedSince = now
 	}
@@ -369,9 +369,9 @@ func (m *machine) retryWatchOrCheck(err *watch.Error, now time.Time, out *effect
 // isTransient reports whether err is likely to pass by itself, so that it is no
 // sign that the server refuses watches as such. A fault of the network counts
 // only for the first quickRetries tries.
-func (m *machine) isTransient(err *watch.Error) bool {
+func (m *machine) isTransient(err *watcherr.Error) bool {
 	switch {
-	case err.Type == watch.ErrorTooManyRequests, err.Type == watch.ErrorUnauthorized:
+	case err.Type == watcherr.TooManyRequests, err.Type == watcherr.Unauthorized:
 		return true
 	case err.RetryAfter > 0, neterr.IsRefused(err):
 		return true
@@ -380,17 +380,17 @@ func (m *machine) isTransient(err *watch.Error) bool {
 }
 
 // asksForPause reports whether the server wants no further request right now.
-func asksForPause(err *watch.Error) bool {
-	return err.Type == watch.ErrorTooManyRequests || err.RetryAfter != 0
+func asksForPause(err *watcherr.Error) bool {
+	return err.Type == watcherr.TooManyRequests || err.RetryAfter != 0
 }
 
 // isServerError reports whether the response had a 5xx status code.
-func isServerError(err *watch.Error) bool { return err.Code >= statusInternalServerError }
+func isServerError(err *watcherr.Error) bool { return err.Code >= statusInternalServerError }
 
 // isKindMissing reports whether the server answered "not found". err may be
 // nil.
-func isKindMissing(err *watch.Error) bool { return err != nil && err.Type == watch.ErrorNotFound }
+func isKindMissing(err *watcherr.Error) bool { return err != nil && err.Type == watcherr.NotFound }
 
 // isKindGone is stricter than isKindMissing: it reports whether the server's
 // discovery API has confirmed that the kind does not exist. err may be nil.
-func isKindGone(err *watch.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }
+func isKindGone(err *watcherr.Error) bool { return err != nil && errors.Is(err, protocol.ErrKindGone) }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -293,7 +294,7 @@ func (m *machine) handlePageEnd(in input, now time.Time, out *effects) {
 }
 
 // errSamePage is the failure of a list whose continue token does not change.
-var errSamePage = &watch.Error{Type: watch.ErrorMalformed, Message: "the list repeats a page"}
+var errSamePage = &watcherr.Error{Type: watcherr.Malformed, Message: "the list repeats a page"}
 
 // handleRepeatedPage abandons a list whose page returns the continue token with
 // which it was requested, because that list would never end. A list without

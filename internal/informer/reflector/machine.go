@@ -3,9 +3,9 @@ package reflector
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/watch"
 )
 
 // machine decides when a reflector lists, watches and pauses. It does no I/O
@@ -105,7 +105,7 @@ type machine struct {
 	uncheckedSince time.Time
 	// watchFailure is the error of the last watch, during the check that follows
 	// it. It is nil during a check that has another cause.
-	watchFailure *watch.Error
+	watchFailure *watcherr.Error
 	// wasUnreachable is set when the connection of a watch is refused. The server
 	// may be down for a restore from a backup, and its versions may soon pass the
 	// old ones, so a check must precede the next watch. The flag is cleared when
@@ -115,7 +115,7 @@ type machine struct {
 	// checkFailure is the error of a check that could not rule out a restore. It
 	// is set until a check or list succeeds, or until takeFailedCheck hands it to
 	// the loop, which then repeats the check.
-	checkFailure *watch.Error
+	checkFailure *watcherr.Error
 	// isCheckAfterSilence is set if the last check was made because watches had
 	// delivered nothing for too long.
 	isCheckAfterSilence bool
@@ -175,7 +175,7 @@ type input struct {
 	// event is set for received.
 	event *protocol.Event
 	// err is set for failed and unreadable.
-	err *watch.Error
+	err *watcherr.Error
 	// version and token are the list's metadata, for pageEnded.
 	version wire.Version
 	token   string
@@ -216,7 +216,7 @@ type effect struct {
 	isItem     bool // apply: the event is an item of a streaming list
 	consistent bool // begin: the list is a consistent read
 	keep       bool // commit: the list was incomplete, so delete nothing
-	err        *watch.Error
+	err        *watcherr.Error
 }
 
 // effects collects the effects of one step. It is an array, so that an event

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/watchtest"
@@ -206,7 +207,7 @@ func parseInput(t *testing.T, words []string) input {
 	case "closed":
 		return input{kind: closed}
 	case "unreadable":
-		return input{kind: unreadable, err: &watch.Error{Type: watch.ErrorBadObject}}
+		return input{kind: unreadable, err: &watcherr.Error{Type: watcherr.BadObject}}
 	case "page":
 		if word(2) == "stale" {
 			return input{kind: pageEnded, version: wire.ParseVersion(word(1)), hasOlderObject: true}
@@ -216,11 +217,11 @@ func parseInput(t *testing.T, words []string) input {
 		return input{kind: contradicted}
 	case "fail", "refused":
 		retry, _ := time.ParseDuration(word(2))
-		return input{kind: failed, err: &watch.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
+		return input{kind: failed, err: &watcherr.Error{Type: parseKind(t, word(1)), RetryAfter: retry}}
 	case "ERROR":
 		return input{kind: received, event: &protocol.Event{
 			Type: protocol.EventError,
-			Err:  &watch.Error{Type: parseKind(t, word(1))},
+			Err:  &watcherr.Error{Type: parseKind(t, word(1))},
 		}}
 	case "BOOKMARK":
 		return input{kind: received, event: &protocol.Event{
@@ -243,8 +244,8 @@ func version(word string) string {
 	return word
 }
 
-func parseKind(t *testing.T, name string) watch.ErrorType {
-	for kind := watch.ErrorUnavailable; kind <= watch.ErrorBadObject; kind++ {
+func parseKind(t *testing.T, name string) watcherr.Type {
+	for kind := watcherr.Unavailable; kind <= watcherr.BadObject; kind++ {
 		if strings.ReplaceAll(kind.String(), " ", "-") == name {
 			return kind
 		}

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 // Options say how a Reflector lists and watches. The zero value is ready to
@@ -40,7 +40,7 @@ type Options struct {
 	// although nothing is committed to the sink. It must return soon.
 	//
 	// The next three options adjust when it is called, and need it to be set.
-	OnUnavailable func(*watch.Error)
+	OnUnavailable func(*watcherr.Error)
 	// OnlyForbidden limits OnUnavailable to lists that are forbidden, and to the
 	// case of Dispensable.
 	OnlyForbidden bool
@@ -77,7 +77,7 @@ type Options struct {
 	OnStale func()
 	// OnBadObject is called for each object or event that cannot be read and is
 	// skipped. It must return soon.
-	OnBadObject func(*watch.Error)
+	OnBadObject func(*watcherr.Error)
 }
 
 // settings holds the options and times of the protocol, with the defaults

@@ -3,6 +3,7 @@ package reflector
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -199,8 +200,8 @@ func (m *machine) handleProofWatchEnd(now time.Time, out *effects) {
 // handleProofFailure handles a failed request of a proof, usually by a list.
 // After a 429 the proof is retried while its time lasts, because a list would
 // cost the overloaded server more.
-func (m *machine) handleProofFailure(err *watch.Error, now time.Time, out *effects) {
-	if err.Type == watch.ErrorTooManyRequests && now.Before(m.proof.end) {
+func (m *machine) handleProofFailure(err *watcherr.Error, now time.Time, out *effects) {
+	if err.Type == watcherr.TooManyRequests && now.Before(m.proof.end) {
 		m.retryAfterFailure(err, out)
 		return
 	}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/support/chans"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file maintains the Status of a Reflector. The loop, which is the
@@ -119,7 +119,7 @@ func (r *Reflector) updateStatus(change func(*Status)) {
 // has said that the kind is missing. earlier then remains the Status.Reason.
 // Reasons are compared by pointer, so OnStatus would otherwise be called for
 // each retry. earlier may be nil.
-func repeatsMissingKind(earlier, err *watch.Error) bool {
+func repeatsMissingKind(earlier, err *watcherr.Error) bool {
 	if !isKindMissing(earlier) || !isKindMissing(err) {
 		return false
 	}
@@ -201,7 +201,7 @@ func (l *loop) recordEvent(e *protocol.Event, now time.Time) {
 // recordBadObject counts an unreadable item or event, makes it the reason, and
 // passes it to OnBadObject. The request still works, so unlike reportFailure it
 // does not count towards staleness.
-func (l *loop) recordBadObject(err *watch.Error) {
+func (l *loop) recordBadObject(err *watcherr.Error) {
 	l.counts.BadObjects++
 	l.relistReason = err
 	l.reason = err
@@ -228,7 +228,7 @@ func (l *loop) recordTimeout(now time.Time) {
 
 // reportRequestFailure reports the failure of a request, unless another one
 // takes its place.
-func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
+func (l *loop) reportRequestFailure(err *watcherr.Error, now time.Time) {
 	if !l.machine.hasFallbackRequest(err, now) {
 		l.reportFailure(err)
 	}
@@ -237,7 +237,7 @@ func (l *loop) reportRequestFailure(err *watch.Error, now time.Time) {
 // reportFailure publishes err as Status.Reason, and lets it count towards
 // Status.Stale (see stale.go). It flushes the sink first, so that handlers do
 // not wait for OnStatus to get the changes that came before the failure.
-func (l *loop) reportFailure(err *watch.Error) {
+func (l *loop) reportFailure(err *watcherr.Error) {
 	l.reflector.sink.Flush()
 	l.hasReportedFailure = true
 	l.noteFailure(err)

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
-	"github.com/gocampus/hark/watch"
 )
 
 // Reflector keeps a Sink equal to a Source: it lists all objects, watches for
@@ -124,9 +124,9 @@ type loop struct {
 
 	// The values that are published in the Status: see publish.go.
 	counts         Counts
-	lastReceivedAt time.Time    // when the last item or event arrived
-	reason         *watch.Error // the newest failure, or nil after a recovery
-	relistReason   *watch.Error // why a list is planned while the watch continues
+	lastReceivedAt time.Time       // when the last item or event arrived
+	reason         *watcherr.Error // the newest failure, or nil after a recovery
+	relistReason   *watcherr.Error // why a list is planned while the watch continues
 
 	// stopStaleTimer stops the timer that marks the sink stale: see stale.go. It is
 	// set from a failure until the next success.

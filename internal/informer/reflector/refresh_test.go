@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
@@ -26,7 +27,7 @@ func (discardSink) Flush()                                   {}
 
 func TestRefresh_returnsAfterAListWithAnUnreadableObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		unreadable := watchtest.Step{Err: &watch.Error{Type: watch.ErrorBadObject}}
+		unreadable := watchtest.Step{Err: &watcherr.Error{Type: watcherr.BadObject}}
 		list := watchtest.Watch(watchtest.Added("a@1"), unreadable, watchtest.InitialEnd("5"))
 		r := New(watchtest.New(list, list), discardSink{}, Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -3,7 +3,7 @@ package reflector
 import (
 	"time"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 // This file is the part of the reflector's state machine (see machine.go) that
@@ -52,8 +52,8 @@ func (m *machine) listDue(now time.Time) bool {
 
 // errContradiction is the reason for a list after an event, list or version
 // that contradicts an earlier one.
-var errContradiction = &watch.Error{
-	Type: watch.ErrorMalformed, Message: "the server contradicted an earlier answer; listing again",
+var errContradiction = &watcherr.Error{
+	Type: watcherr.Malformed, Message: "the server contradicted an earlier answer; listing again",
 }
 
 // handleContradiction handles an event that does not fit the objects or the

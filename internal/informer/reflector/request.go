@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/support/sleep"
@@ -107,12 +108,12 @@ func (l *loop) readEventAfterFailure() (event protocol.Event, err error) {
 
 // These errors are for a Source that breaks its contract.
 var (
-	errNoObject = &watch.Error{
-		Type:    watch.ErrorBadObject,
+	errNoObject = &watcherr.Error{
+		Type:    watcherr.BadObject,
 		Message: "an event or list item has no object",
 	}
-	errNoStream = &watch.Error{
-		Type:    watch.ErrorMalformed,
+	errNoStream = &watcherr.Error{
+		Type:    watcherr.Malformed,
 		Message: "the source returned neither a stream nor an error",
 	}
 )
@@ -130,15 +131,15 @@ func isWellFormed(e *protocol.Event) bool {
 
 // inputForError turns an error of a request into an input.
 func (l *loop) inputForError(err error) input {
-	known, ok := errors.AsType[*watch.Error](err)
+	known, ok := errors.AsType[*watcherr.Error](err)
 	switch {
 	case l.watchdog.hasExpired():
 		// The watchdog has canceled the request, and err is only the result of that.
 		return input{kind: timedOut}
 	case !ok:
 		// This is the cause of an ended context, or the Source breaks its contract.
-		known = &watch.Error{Type: watch.ErrorUnavailable, Err: err}
-	case known.Type == watch.ErrorBadObject:
+		known = &watcherr.Error{Type: watcherr.Unavailable, Err: err}
+	case known.Type == watcherr.BadObject:
 		return input{kind: unreadable, err: known}
 	}
 	return input{kind: failed, err: known}
@@ -212,8 +213,8 @@ const stalledListAfter = time.Minute
 
 // ErrListStalled is the Status.Reason while a list without a timeout makes no
 // progress.
-var ErrListStalled = &watch.Error{
-	Type:    watch.ErrorUnavailable,
+var ErrListStalled = &watcherr.Error{
+	Type:    watcherr.Unavailable,
 	Message: "the list has made no progress for a minute; still waiting for it",
 }
 

@@ -3,7 +3,7 @@ package reflector
 import (
 	"time"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 // This file maintains Status.Stale. The sink, which holds a reflector's copy of
@@ -35,7 +35,7 @@ func (l *loop) isFailing() bool { return l.stopStaleTimer != nil }
 // noteFailure starts the timer that marks the sink stale, if err is the first
 // failure that may leave the sink behind. An error that says that the kind is
 // gone ends the staleness instead.
-func (l *loop) noteFailure(err *watch.Error) {
+func (l *loop) noteFailure(err *watcherr.Error) {
 	switch {
 	case isKindGone(err):
 		l.noteKindGone()
@@ -83,7 +83,7 @@ func (l *loop) startStaleTimer(delay time.Duration) {
 }
 
 // staleAfter returns the time from a first failure until the sink is stale.
-func (l *loop) staleAfter(err *watch.Error) time.Duration {
+func (l *loop) staleAfter(err *watcherr.Error) time.Duration {
 	limit := positiveOr(l.reflector.options.StaleAfter, defaultStaleAfter)
 
 	// While lists take the place of watches, a watch fails after each list, and

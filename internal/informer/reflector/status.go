@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 // Status is the state of a Reflector: what it is doing, and whether it keeps
@@ -21,7 +21,7 @@ type Status struct {
 	// Reason is the newest failure. It is nil again after the next event, or after
 	// a watch has stayed open for 5 seconds. If the store may have missed a
 	// change, it stays until the next complete list.
-	Reason *watch.Error
+	Reason *watcherr.Error
 	// Failing is when the current failures began. It is zero without a Reason.
 	Failing time.Time
 	// Stale is set when the store may be far behind the server. By default, that
@@ -49,7 +49,7 @@ type Status struct {
 // resourceVersion is normal, so if the list after it is merely slow, there is no
 // failure to fix.
 func (s Status) StaleHint() string {
-	if s.Reason != nil && s.Reason.Type == watch.ErrorExpired {
+	if s.Reason != nil && s.Reason.Type == watcherr.Expired {
 		return "wait for the relist; with many objects, more CPU makes it faster"
 	}
 	return "fix the reason; no restart is needed"

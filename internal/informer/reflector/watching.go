@@ -3,6 +3,7 @@ package reflector
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -138,8 +139,8 @@ func (m *machine) handleWatchEnd(now time.Time, out *effects) {
 }
 
 // errEnded is the reason for a pause after a short watch without events.
-var errEnded = &watch.Error{
-	Type:    watch.ErrorUnavailable,
+var errEnded = &watcherr.Error{
+	Type:    watcherr.Unavailable,
 	Message: "the server ended the watch before the first event",
 }
 
@@ -197,8 +198,8 @@ func (m *machine) handleSilentWatch(now time.Time, out *effects) {
 }
 
 // errSilent is the reason for a request that has passed its deadline.
-var errSilent = &watch.Error{
-	Type:    watch.ErrorUnavailable,
+var errSilent = &watcherr.Error{
+	Type:    watcherr.Unavailable,
 	Message: "no object was received for too long; closed the request",
 }
 

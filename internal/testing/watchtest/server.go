@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -137,13 +138,13 @@ func (s *Server) drawFault(kind string) bool {
 // drawError returns the error with which to refuse a request, or nil. s.mu must
 // be held.
 func (s *Server) drawError() error {
-	byFault := map[string]*watch.Error{
-		"unavailable":       {Type: watch.ErrorUnavailable},
-		"forbidden":         {Type: watch.ErrorForbidden},
-		"not found":         {Type: watch.ErrorNotFound},
-		"too many requests": {Type: watch.ErrorTooManyRequests},
-		"expired":           {Type: watch.ErrorExpired},
-		"too large":         {Type: watch.ErrorTooLargeVersion},
+	byFault := map[string]*watcherr.Error{
+		"unavailable":       {Type: watcherr.Unavailable},
+		"forbidden":         {Type: watcherr.Forbidden},
+		"not found":         {Type: watcherr.NotFound},
+		"too many requests": {Type: watcherr.TooManyRequests},
+		"expired":           {Type: watcherr.Expired},
+		"too large":         {Type: watcherr.TooLargeVersion},
 	}
 
 	// The order is fixed, so that a seed repeats its errors.
@@ -171,7 +172,7 @@ func (s *Server) List(ctx context.Context, o protocol.ListOptions) (protocol.Lis
 	}
 	if s.drawFault("list cut") {
 		answer.Steps = answer.Steps[:s.rng.IntN(len(answer.Steps)+1)]
-		answer.End = &watch.Error{Type: watch.ErrorMalformed}
+		answer.End = &watcherr.Error{Type: watcherr.Malformed}
 	}
 	return &listStream{stream: stream{ctx: ctx, answer: answer}}, nil
 }
@@ -184,7 +185,7 @@ func (s *Server) listPage(o protocol.ListOptions) (Answer, error) {
 	if o.Continue != "" {
 		_, err := fmt.Sscanf(o.Continue, "%d-%d", &version, &start)
 		if err != nil || version != s.version {
-			return Answer{}, &watch.Error{Type: watch.ErrorExpired}
+			return Answer{}, &watcherr.Error{Type: watcherr.Expired}
 		}
 	}
 
@@ -226,10 +227,10 @@ func (s *Server) Watch(ctx context.Context, o protocol.WatchOptions) (protocol.S
 
 	version, err := strconv.Atoi(o.ResourceVersion)
 	if err != nil {
-		return nil, &watch.Error{Type: watch.ErrorInvalid}
+		return nil, &watcherr.Error{Type: watcherr.Invalid}
 	}
 	if version < s.oldest {
-		return nil, &watch.Error{Type: watch.ErrorExpired}
+		return nil, &watcherr.Error{Type: watcherr.Expired}
 	}
 	return &serverWatch{server: s, ctx: ctx, version: version}, nil
 }
@@ -302,7 +303,7 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 	case w.ctx.Err() != nil:
 		return protocol.Event{}, nil, context.Cause(w.ctx)
 	case s.drawFault("watch cut"):
-		return protocol.Event{}, nil, &watch.Error{Type: watch.ErrorUnavailable}
+		return protocol.Event{}, nil, &watcherr.Error{Type: watcherr.Unavailable}
 	case s.drawFault("watch closed"):
 		return protocol.Event{}, nil, io.EOF
 	case s.rng.IntN(10) == 0 && s.drawFault("half-open"):
@@ -315,7 +316,7 @@ func (w *serverWatch) tryNext() (protocol.Event, <-chan struct{}, error) {
 		return e, nil, nil
 	case w.version < s.oldest && w.version < s.version:
 		// Changes that the watch has yet to send were compacted.
-		return Error(watch.ErrorExpired).Event, nil, nil
+		return Error(watcherr.Expired).Event, nil, nil
 	}
 
 	// Send the first change after w.version, or wait until there is one.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/watch"
@@ -237,8 +238,8 @@ func InitialEnd(version string) Step {
 }
 
 // Error makes an ERROR event.
-func Error(kind watch.ErrorType) Step {
-	return Step{Event: protocol.Event{Type: protocol.EventError, Err: &watch.Error{Type: kind}}}
+func Error(kind watcherr.Type) Step {
+	return Step{Event: protocol.Event{Type: protocol.EventError, Err: &watcherr.Error{Type: kind}}}
 }
 
 // List makes the answer to a list with a resourceVersion. items are in the
@@ -266,7 +267,7 @@ func Stream(version string, items []string, steps ...Step) Answer {
 }
 
 // Refuse makes an answer that refuses the request.
-func Refuse(kind watch.ErrorType) Answer { return Answer{Err: &watch.Error{Type: kind}} }
+func Refuse(kind watcherr.Type) Answer { return Answer{Err: &watcherr.Error{Type: kind}} }
 
 // ThenEnd returns a copy of the answer whose stream ends with err after its
 // steps. Pass io.EOF for a regular end.

@@ -18,8 +18,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Explain turns the error of a command into the Failure that the user sees.
@@ -108,7 +108,7 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 	// Strip the wrappers that describe the request, to get at what went wrong
 	// with the connection.
 	cause := e.Err
-	if inner, ok := errors.AsType[*watch.Error](cause); ok && inner.Err != nil {
+	if inner, ok := errors.AsType[*watcherr.Error](cause); ok && inner.Err != nil {
 		cause = inner.Err
 	}
 	if inner, ok := errors.AsType[*url.Error](cause); ok {
@@ -145,7 +145,7 @@ func statusOf(err error) (metav1.Status, bool) {
 	if errors.As(err, &api) {
 		return api.Status(), true
 	}
-	if refused, ok := errors.AsType[*watch.Error](err); ok && refused.Code != 0 {
+	if refused, ok := errors.AsType[*watcherr.Error](err); ok && refused.Code != 0 {
 		return metav1.Status{
 			Code:    int32(refused.Code),
 			Message: refused.Message,
@@ -157,12 +157,12 @@ func statusOf(err error) (metav1.Status, bool) {
 
 // reasons maps the errors of a list or watch to the reasons of the Kubernetes
 // API, which kubectl prints. Other types yield metav1.StatusReasonUnknown.
-var reasons = map[watch.ErrorType]metav1.StatusReason{
-	watch.ErrorForbidden:       metav1.StatusReasonForbidden,
-	watch.ErrorUnauthorized:    metav1.StatusReasonUnauthorized,
-	watch.ErrorNotFound:        metav1.StatusReasonNotFound,
-	watch.ErrorInvalid:         metav1.StatusReasonBadRequest,
-	watch.ErrorTooManyRequests: metav1.StatusReasonTooManyRequests,
+var reasons = map[watcherr.Type]metav1.StatusReason{
+	watcherr.Forbidden:       metav1.StatusReasonForbidden,
+	watcherr.Unauthorized:    metav1.StatusReasonUnauthorized,
+	watcherr.NotFound:        metav1.StatusReasonNotFound,
+	watcherr.Invalid:         metav1.StatusReasonBadRequest,
+	watcherr.TooManyRequests: metav1.StatusReasonTooManyRequests,
 }
 
 // explainStatus fills in f with the server's error response, in kubectl's
@@ -207,7 +207,7 @@ func IsUnreachable(err error) bool {
 	if _, ok := errors.AsType[*kube.NoKindError](server.Err); ok {
 		return false // the server has answered
 	}
-	if e, ok := errors.AsType[*watch.Error](server.Err); ok && e.Type == watch.ErrorMalformed {
+	if e, ok := errors.AsType[*watcherr.Error](server.Err); ok && e.Type == watcherr.Malformed {
 		return false // the response is not from an API server
 	}
 

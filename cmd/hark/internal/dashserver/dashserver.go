@@ -16,13 +16,13 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Flags holds the flags that configure the dashboard.
@@ -174,7 +174,7 @@ func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 		Status: informer.Status{Reflector: reflector.Status{
 			Phase:   reflector.PhaseWaiting,
 			Failing: time.Now(),
-			Reason:  &watch.Error{Type: watch.ErrorNotFound, Message: reason.Error()},
+			Reason:  &watcherr.Error{Type: watcherr.NotFound, Message: reason.Error()},
 		}},
 	}
 	s.ShowInformer(ctx, func() telemetry.Informer { return missing })

@@ -2,9 +2,11 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -196,7 +198,7 @@ func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 				unlisted = append(unlisted, &watch.NotYetError{
 					Reason:  watch.NotSynced,
 					Key:     watch.Key{Namespace: namespace},
-					Failure: failure,
+					Failure: failure.OrNil(),
 				})
 			}
 		}
@@ -208,7 +210,8 @@ func (e *Engine) unlistedNamespaces() (unlisted []*watch.NotYetError) {
 // always waits for a list that is slow or may recover. If the list is
 // forbidden, it waits only with Options.WaitsForNamespaces.
 func (e *Engine) isAwaited(unlisted *watch.NotYetError) bool {
-	isForbidden := unlisted.Failure != nil && unlisted.Failure.Type == watch.ErrorForbidden
+	failure, ok := errors.AsType[*watcherr.Error](unlisted.Failure)
+	isForbidden := ok && failure.Type == watcherr.Forbidden
 	return !isForbidden || e.options.WaitsForNamespaces
 }
 

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
@@ -10,7 +11,6 @@ import (
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/support/chans"
-	"github.com/gocampus/hark/watch"
 )
 
 // source is an informer that the engine reads. The program runs for the objects
@@ -123,13 +123,13 @@ func (e *Engine) startFinalizerInformer(
 // Options.Once, it ends Run after MaxTries failures.
 func (e *Engine) handleFinalizerStatus(status reflector.Status, watched scope.Scope) {
 	// An expired watch is routine, and only makes the informer list again.
-	if status.Reason == nil || status.Reason.Type == watch.ErrorExpired {
+	if status.Reason == nil || status.Reason.Type == watcherr.Expired {
 		return
 	}
 	e.options.OnProblem(FinalizerFailed, status.Reason)
 
 	// One forbidden namespace does not stop the others.
-	if watched.Namespaces != nil && status.Reason.Type == watch.ErrorForbidden {
+	if watched.Namespaces != nil && status.Reason.Type == watcherr.Forbidden {
 		return
 	}
 	hasUsedAllTries := e.options.MaxTries > 0 && status.Failures >= e.options.MaxTries

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // connectionReporter turns the states of one watch into notices for the user. A
@@ -43,10 +43,10 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 		return []string{r.lang.Say(text.WatchReconnected, "kind", r.name())}
 	case !interruptsEvents(status):
 		return nil
-	case status.Reason.Type == watch.ErrorBadObject:
+	case status.Reason.Type == watcherr.BadObject:
 		// Bad objects have their own notice; see stream.reportBadObject.
 		return nil
-	case status.Reason.Type == watch.ErrorExpired && isBuiltInEvent(r.kind):
+	case status.Reason.Type == watcherr.Expired && isBuiltInEvent(r.kind):
 		// Watches of Events get no bookmarks, so it is normal that a quiet one
 		// expires.
 		return nil
@@ -73,13 +73,13 @@ func isBuiltInEvent(kind kube.Kind) bool {
 }
 
 // hint returns advice about a failure.
-func (r *connectionReporter) hint(err *watch.Error, why failureReason) string {
+func (r *connectionReporter) hint(err *watcherr.Error, why failureReason) string {
 	switch {
-	case err.Type == watch.ErrorForbidden:
+	case err.Type == watcherr.Forbidden:
 		return r.permissionCheckCommand(err)
-	case err.Type == watch.ErrorUnauthorized:
+	case err.Type == watcherr.Unauthorized:
 		return r.lang.Say(text.TryLogin)
-	case err.Type == watch.ErrorNotFound:
+	case err.Type == watcherr.NotFound:
 		return r.lang.Say(text.TryInstallCRD)
 	case why.unreachable:
 		return r.lang.Say(text.TryClusterInfo)
@@ -107,27 +107,27 @@ func displayName(kind kube.Kind) string { return cmp.Or(kind.GVK.Kind, kind.Stri
 // nil.
 func interruptsEvents(status reflector.Status) bool {
 	return status.Phase == reflector.PhaseWatching || status.Phase == reflector.PhaseWaiting ||
-		status.Reason.Type == watch.ErrorExpired
+		status.Reason.Type == watcherr.Expired
 }
 
 // failureMessages holds the message for each type of error, except for
-// watch.ErrorBadObject, which update leaves out.
-var failureMessages = map[watch.ErrorType]text.Message{
-	watch.ErrorUnavailable:     text.ConnectionLost,
-	watch.ErrorExpired:         text.WatchExpired,
-	watch.ErrorTooLargeVersion: text.WatchExpired,
-	watch.ErrorTooManyRequests: text.WatchThrottled,
-	watch.ErrorUnauthorized:    text.WatchUnauthorized,
-	watch.ErrorForbidden:       text.WatchForbidden,
-	watch.ErrorNotFound:        text.KindGone,
-	watch.ErrorInvalid:         text.WatchFailed,
-	watch.ErrorMalformed:       text.WatchMalformed,
+// watcherr.BadObject, which update leaves out.
+var failureMessages = map[watcherr.Type]text.Message{
+	watcherr.Unavailable:     text.ConnectionLost,
+	watcherr.Expired:         text.WatchExpired,
+	watcherr.TooLargeVersion: text.WatchExpired,
+	watcherr.TooManyRequests: text.WatchThrottled,
+	watcherr.Unauthorized:    text.WatchUnauthorized,
+	watcherr.Forbidden:       text.WatchForbidden,
+	watcherr.NotFound:        text.KindGone,
+	watcherr.Invalid:         text.WatchFailed,
+	watcherr.Malformed:       text.WatchMalformed,
 }
 
 // permissionCheckCommand returns the command that checks the missing permission.
 // Listing and watching are separate permissions, and the server's message names
 // the missing one.
-func (r *connectionReporter) permissionCheckCommand(reason *watch.Error) string {
+func (r *connectionReporter) permissionCheckCommand(reason *watcherr.Error) string {
 	verb := "list"
 	if isAboutWatch(reason) {
 		verb = "watch"
@@ -139,7 +139,7 @@ func (r *connectionReporter) permissionCheckCommand(reason *watch.Error) string 
 // isAboutWatch reports whether the server has refused the verb watch rather
 // than list. Only the text of the API server's message tells them apart, as in:
 // User "jane" cannot watch resource "pods".
-func isAboutWatch(reason *watch.Error) bool {
+func isAboutWatch(reason *watcherr.Error) bool {
 	return strings.Contains(reason.Message, "cannot watch ")
 }
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/connection"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 var pods = kube.Kind{
@@ -37,8 +37,8 @@ func messages(l *connectionReporter, lang text.Lang, states ...reflector.Status)
 	return lines
 }
 
-func failing(phase reflector.Phase, kind watch.ErrorType, message string) reflector.Status {
-	return reflector.Status{Phase: phase, Reason: &watch.Error{Type: kind, Message: message}}
+func failing(phase reflector.Phase, kind watcherr.Type, message string) reflector.Status {
+	return reflector.Status{Phase: phase, Reason: &watcherr.Error{Type: kind, Message: message}}
 }
 
 const checkServer = "try: if this keeps happening, check the API server and any proxy in front of it"
@@ -46,10 +46,10 @@ const checkServer = "try: if this keeps happening, check the API server and any 
 var well = reflector.Status{Phase: reflector.PhaseWatching, Synced: true}
 
 func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
-	refused := failing(reflector.PhaseWaiting, watch.ErrorUnavailable, "refused")
+	refused := failing(reflector.PhaseWaiting, watcherr.Unavailable, "refused")
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		well, refused,
-		failing(reflector.PhaseWatching, watch.ErrorUnavailable, "refused"),
+		failing(reflector.PhaseWatching, watcherr.Unavailable, "refused"),
 		refused, refused, // failed attempts
 		well, well, refused, well)
 	want := []string{
@@ -67,7 +67,7 @@ func TestConnectionReporter_reportsALostConnectionOnce(t *testing.T) {
 
 func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
-		well, failing(reflector.PhaseWatching, watch.ErrorUnavailable, "reset"), well)
+		well, failing(reflector.PhaseWatching, watcherr.Unavailable, "reset"), well)
 	want := []string{
 		"Pod: connection lost, reconnecting: reset",
 		checkServer,
@@ -80,10 +80,10 @@ func TestConnectionReporter_reportsAShortDisconnectionToo(t *testing.T) {
 
 func TestConnectionReporter_reportsANewReason(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods, namespace: "shop"}, text.Chinese,
-		failing(reflector.PhaseWaiting, watch.ErrorUnavailable, "refused"),
-		failing(reflector.PhaseWaiting, watch.ErrorForbidden,
+		failing(reflector.PhaseWaiting, watcherr.Unavailable, "refused"),
+		failing(reflector.PhaseWaiting, watcherr.Forbidden,
 			`pods is forbidden: User "u" cannot list resource "pods"`),
-		failing(reflector.PhaseWaiting, watch.ErrorForbidden,
+		failing(reflector.PhaseWaiting, watcherr.Forbidden,
 			`pods is forbidden: User "u" cannot list resource "pods"`),
 		well)
 	want := []string{
@@ -101,8 +101,8 @@ func TestConnectionReporter_reportsANewReason(t *testing.T) {
 func TestConnectionReporter_omitsErrorsWithAWorkaround(t *testing.T) {
 	got := messages(&connectionReporter{kind: pods}, text.English,
 		// This is the answer of an old server without streaming lists.
-		failing(reflector.PhaseStreaming, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
-		failing(reflector.PhaseListing, watch.ErrorInvalid, "sendInitialEvents is forbidden"),
+		failing(reflector.PhaseStreaming, watcherr.Invalid, "sendInitialEvents is forbidden"),
+		failing(reflector.PhaseListing, watcherr.Invalid, "sendInitialEvents is forbidden"),
 		well,
 		reflector.Status{Phase: reflector.PhaseStopped})
 	if len(got) > 0 {
@@ -111,7 +111,7 @@ func TestConnectionReporter_omitsErrorsWithAWorkaround(t *testing.T) {
 }
 
 func TestConnectionReporter_omitsAnExpiredWatchOnlyForBuiltInEvents(t *testing.T) {
-	expired := failing(reflector.PhaseWaiting, watch.ErrorExpired, "too old")
+	expired := failing(reflector.PhaseWaiting, watcherr.Expired, "too old")
 	for group, want := range map[string]bool{"": false, "events.k8s.io": false, "example.com": true} {
 		events := kube.Kind{GVK: schema.GroupVersionKind{Group: group, Version: "v1", Kind: "Event"}}
 		got := messages(&connectionReporter{kind: events}, text.English, well, expired)
@@ -145,7 +145,7 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 		},
 	} {
 		got := messages(&tc.link, text.English,
-			failing(reflector.PhaseWaiting, watch.ErrorForbidden, tc.message))
+			failing(reflector.PhaseWaiting, watcherr.Forbidden, tc.message))
 		if len(got) != 2 || got[1] != tc.want {
 			t.Errorf("said %q; want %q", got, tc.want)
 		}
@@ -153,7 +153,7 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 }
 
 func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
-	for kind := watch.ErrorUnavailable; kind < watch.ErrorBadObject; kind++ {
+	for kind := watcherr.Unavailable; kind < watcherr.BadObject; kind++ {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
 			got := messages(&connectionReporter{kind: pods}, lang,
 				failing(reflector.PhaseWaiting, kind, "the reason"))
@@ -165,7 +165,7 @@ func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
 	}
 
 	// A new error type must be added to the loop above.
-	if kind := watch.ErrorBadObject + 1; !strings.HasPrefix(kind.String(), "error kind") {
+	if kind := watcherr.BadObject + 1; !strings.HasPrefix(kind.String(), "error kind") {
 		t.Errorf("%s is not in this test", kind)
 	}
 }
@@ -175,15 +175,15 @@ func TestIsPermanent_holdsOnlyForAFirstRejection(t *testing.T) {
 		status reflector.Status
 		want   bool
 	}{
-		{failing(reflector.PhaseWaiting, watch.ErrorInvalid, ""), true},
-		{failing(reflector.PhaseWaiting, watch.ErrorUnauthorized, ""), true},
-		{failing(reflector.PhaseWaiting, watch.ErrorForbidden, ""), false},
-		{failing(reflector.PhaseWaiting, watch.ErrorUnavailable, ""), false},
-		{failing(reflector.PhaseStreaming, watch.ErrorInvalid, ""), false},
+		{failing(reflector.PhaseWaiting, watcherr.Invalid, ""), true},
+		{failing(reflector.PhaseWaiting, watcherr.Unauthorized, ""), true},
+		{failing(reflector.PhaseWaiting, watcherr.Forbidden, ""), false},
+		{failing(reflector.PhaseWaiting, watcherr.Unavailable, ""), false},
+		{failing(reflector.PhaseStreaming, watcherr.Invalid, ""), false},
 		{reflector.Status{
 			Phase:  reflector.PhaseWaiting,
 			Synced: true,
-			Reason: &watch.Error{Type: watch.ErrorUnauthorized},
+			Reason: &watcherr.Error{Type: watcherr.Unauthorized},
 		}, false},
 		{well, false},
 	} {
@@ -192,7 +192,7 @@ func TestIsPermanent_holdsOnlyForAFirstRejection(t *testing.T) {
 		}
 
 		waits := tc.status.Reason == nil || tc.status.Phase == reflector.PhaseStreaming ||
-			tc.status.Reason.Type == watch.ErrorUnavailable
+			tc.status.Reason.Type == watcherr.Unavailable
 		if got := isPermanent(tc.status, true); got == waits {
 			t.Errorf("final(%+v) without waiting = %v; want %v", tc.status, got, !waits)
 		}
@@ -217,8 +217,8 @@ func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 	failed := func(err error) reflector.Status {
 		return reflector.Status{
 			Phase: reflector.PhaseWaiting,
-			Reason: &watch.Error{
-				Type:    watch.ErrorUnavailable,
+			Reason: &watcherr.Error{
+				Type:    watcherr.Unavailable,
 				Message: "watch pods: " + err.Error(),
 				Err:     err,
 			},
@@ -263,7 +263,7 @@ func TestConnectionReporter_printsEachReasonOnceWithAHint(t *testing.T) {
 
 func TestReasonOf_recognizesTheErrorsOfHarksClient(t *testing.T) {
 	request := connection.Request{Verb: "watch", What: "pods"}
-	for want, err := range map[string]*watch.Error{
+	for want, err := range map[string]*watcherr.Error{
 		"the server does not answer":   request.TimeoutError(time.Minute),
 		"the response ended too early": request.ReadError(errors.New("http2: client connection lost")),
 	} {
@@ -274,8 +274,8 @@ func TestReasonOf_recognizesTheErrorsOfHarksClient(t *testing.T) {
 }
 
 func TestReasonOf_keepsTheMessageOfTheServer(t *testing.T) {
-	unavailable := &watch.Error{
-		Type:    watch.ErrorUnavailable,
+	unavailable := &watcherr.Error{
+		Type:    watcherr.Unavailable,
 		Code:    503,
 		Message: "the server is currently unable to handle the request",
 	}

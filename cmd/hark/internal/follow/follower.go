@@ -10,13 +10,13 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // DefaultMaxPending is the default of Options.MaxPending.
@@ -174,7 +174,7 @@ func (f *Follower) Synced() int { return int(f.synced.Load()) }
 // not try again. Either a retry would not help, or Options.NoWait or
 // Options.Tries rules it out.
 type RefusedError struct {
-	Err *watch.Error
+	Err *watcherr.Error
 	// Check is a command that shows the missing permission, or "".
 	Check string
 }

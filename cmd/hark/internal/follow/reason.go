@@ -8,8 +8,8 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // failureReason says in plain words why a list or watch failed.
@@ -24,14 +24,14 @@ type failureReason struct {
 
 // reasonOf returns the reason for an error. Common network errors are described
 // in the user's language. All others keep their text.
-func reasonOf(e *watch.Error, lang text.Lang) failureReason {
+func reasonOf(e *watcherr.Error, lang text.Lang) failureReason {
 	category := e.Type.String()
 	// A kind that moves to another version is news, even if it has already been
 	// reported as missing.
 	if other, ok := errors.AsType[*kube.NoKindError](e.Err); ok {
 		category += ", served in " + other.Served
 	}
-	if e.Type != watch.ErrorUnavailable || e.Code != 0 {
+	if e.Type != watcherr.Unavailable || e.Code != 0 {
 		return failureReason{message: e.Error(), category: category}
 	}
 
@@ -69,7 +69,7 @@ func reasonOf(e *watch.Error, lang text.Lang) failureReason {
 }
 
 // isConnectionCut reports whether an established connection was closed or reset.
-func isConnectionCut(e *watch.Error) bool {
+func isConnectionCut(e *watcherr.Error) bool {
 	return errors.Is(e.Err, io.EOF) ||
 		errors.Is(e.Err, io.ErrUnexpectedEOF) ||
 		neterr.IsReset(e.Err) ||

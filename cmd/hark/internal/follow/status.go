@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/support/chans"
-	"github.com/gocampus/hark/watch"
 )
 
 // This file reacts to the states of an informer's watches: it tells the user
@@ -59,7 +59,7 @@ func isCutOff(w informer.WatchStatus) bool {
 	if !w.Synced || w.Reason == nil {
 		return false
 	}
-	return w.Reason.Type == watch.ErrorUnavailable && w.Reason.Code == 0
+	return w.Reason.Type == watcherr.Unavailable && w.Reason.Code == 0
 }
 
 // handleStale is called when a watch may have become stale, so that its cache
@@ -85,7 +85,7 @@ func (s *stream) handleStale() {
 // that miss it are removed from the slice. s.mu must be held.
 func (s *stream) reportPresence(watches []informer.WatchStatus) []informer.WatchStatus {
 	missesKind := func(w informer.WatchStatus) bool {
-		return w.Reason != nil && w.Reason.Type == watch.ErrorNotFound
+		return w.Reason != nil && w.Reason.Type == watcherr.NotFound
 	}
 	isWatching := func(w informer.WatchStatus) bool {
 		return w.Phase == reflector.PhaseWatching && w.Reason == nil
@@ -115,7 +115,7 @@ func (s *stream) reportWatch(reporter *connectionReporter, status reflector.Stat
 		return // the list is all that this kind offers
 	}
 
-	isForbidden := status.Reason != nil && status.Reason.Type == watch.ErrorForbidden
+	isForbidden := status.Reason != nil && status.Reason.Type == watcherr.Forbidden
 
 	// A command that needs only the existing objects has them all by now, so it
 	// does not matter that the watch is forbidden.
@@ -168,13 +168,13 @@ func isPermanent(status reflector.Status, noWait bool) bool {
 		return false
 	}
 	switch status.Reason.Type {
-	case watch.ErrorForbidden, watch.ErrorNotFound:
+	case watcherr.Forbidden, watcherr.NotFound:
 		// Somebody may yet grant the permission or install the CRD.
 		return noWait
-	case watch.ErrorUnauthorized:
+	case watcherr.Unauthorized:
 		// Credentials that have worked before may be renewed.
 		return noWait || !status.Synced
-	case watch.ErrorInvalid:
+	case watcherr.Invalid:
 		// A request that has never worked is a mistake, such as a bad selector.
 		return !status.Synced
 	}
@@ -182,6 +182,6 @@ func isPermanent(status reflector.Status, noWait bool) bool {
 }
 
 // reportBadObject prints a notice about an object that could not be read.
-func (s *stream) reportBadObject(bad *watch.Error) {
+func (s *stream) reportBadObject(bad *watcherr.Error) {
 	s.follower.printNotice(text.ObjectSkipped, "kind", s.kind.GVK.Kind, "reason", bad.Error())
 }

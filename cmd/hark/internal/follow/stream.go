@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -178,8 +179,8 @@ func (s *stream) reportReady(ctx context.Context, handler *informer.Handler) {
 	lacksNamedObject := s.name != "" && s.informer.Store().Len() == 0
 	if lacksNamedObject && !s.follower.options.OptionalNames {
 		if s.follower.options.NoWait {
-			s.cancel(&RefusedError{Err: &watch.Error{
-				Type:    watch.ErrorNotFound,
+			s.cancel(&RefusedError{Err: &watcherr.Error{
+				Type:    watcherr.NotFound,
 				Code:    http.StatusNotFound,
 				Message: fmt.Sprintf("%s %q not found", s.kind, s.name),
 			}})

@@ -12,7 +12,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
-	"github.com/gocampus/hark/watch"
+	"github.com/gocampus/hark/internal/client/watcherr"
 )
 
 func TestExplain_wordsErrorsLikeKubectl(t *testing.T) {
@@ -43,19 +43,19 @@ func TestExplain_wordsErrorsLikeKubectl(t *testing.T) {
 		},
 		{
 			"no reason",
-			&watch.Error{Type: watch.ErrorUnavailable, Code: 500, Message: "list pods: broken"},
+			&watcherr.Error{Type: watcherr.Unavailable, Code: 500, Message: "list pods: broken"},
 			"Error from server: list pods: broken",
 			false,
 		},
 		{
 			"refused by a source",
-			&watch.Error{Type: watch.ErrorTooManyRequests, Code: http.StatusTooManyRequests, Message: "wait"},
+			&watcherr.Error{Type: watcherr.TooManyRequests, Code: http.StatusTooManyRequests, Message: "wait"},
 			"Error from server (TooManyRequests): wait",
 			false,
 		},
 		{
 			"no answer at all",
-			&watch.Error{Type: watch.ErrorUnavailable, Err: errors.New("no such host")},
+			&watcherr.Error{Type: watcherr.Unavailable, Err: errors.New("no such host")},
 			"Unable to connect to the server: 127.0.0.1:1: no such host",
 			true,
 		},
@@ -77,7 +77,7 @@ func TestExplain_wordsErrorsLikeKubectl(t *testing.T) {
 func TestExplain_showsARejectedWatchAsAnErrorFromTheServer(t *testing.T) {
 	s := cmdutil.NewEnv(cmdutil.Process{Args: []string{"hark"}, Getenv: environment(nil).get})
 	f := connect.Explain(s, &follow.RefusedError{
-		Err: &watch.Error{Type: watch.ErrorInvalid, Code: 400, Message: "bad selector"},
+		Err: &watcherr.Error{Type: watcherr.Invalid, Code: 400, Message: "bad selector"},
 	})
 	if want := "Error from server (BadRequest): bad selector"; f.Message != want {
 		t.Errorf("message %q; want %q", f.Message, want)

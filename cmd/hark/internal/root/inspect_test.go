@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/election/membership"
@@ -634,7 +635,7 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 		Phase:  reflector.PhaseWaiting,
 		Synced: true,
 		Stale:  true,
-		Reason: &watch.Error{Type: watch.ErrorForbidden, Message: "no right"},
+		Reason: &watcherr.Error{Type: watcherr.Forbidden, Message: "no right"},
 	}
 
 	for _, c := range []struct {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/watch"
 )
@@ -15,7 +16,7 @@ import (
 // Source lists and watches the objects of one kind. listwatch.New returns one
 // for a server. Its methods are safe for concurrent use.
 //
-// A Source and its streams return a *watch.Error, io.EOF at the regular end of
+// A Source and its streams return a *watcherr.Error, io.EOF at the regular end of
 // a stream, or the cause of a context that ended.
 type Source interface {
 	// List opens a list, or one page of it.
@@ -63,7 +64,7 @@ type WatchOptions struct {
 type ListStream interface {
 	// Next returns the next object, or io.EOF after the last one. The object may
 	// be valid only until the next call; Clone returns one that stays valid. After
-	// a *watch.Error of ErrorBadObject the next call returns the next object.
+	// a *watcherr.Error of BadObject the next call returns the next object.
 	Next() (*wire.Object, error)
 	// Meta returns the list's resourceVersion and its continue token. It is
 	// complete once Next has returned io.EOF.
@@ -77,8 +78,8 @@ type ListStream interface {
 type Stream interface {
 	// Next waits for the next event. It returns io.EOF when the server has ended
 	// the watch regularly. The event's Object may be valid only until the next
-	// call; Clone returns one that stays valid. After a *watch.Error of type
-	// ErrorBadObject the next call returns the next event. Other errors end the
+	// call; Clone returns one that stays valid. After a *watcherr.Error of type
+	// BadObject the next call returns the next event. Other errors end the
 	// stream.
 	Next() (Event, error)
 	// Close frees the connection and ends a blocked Next. It may be called more
@@ -104,7 +105,7 @@ type Event struct {
 	// list.
 	InitialEventsEnd bool
 	// Err is set when Type is EventError.
-	Err *watch.Error
+	Err *watcherr.Error
 	// More reports that Next returns the next event without waiting, so that
 	// handlers can be woken once for several events. It may always be false.
 	More bool

@@ -12,11 +12,11 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/cmd/hark/internal/runner"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/watch"
 )
 
 // Feed implements runner.Source. It runs the informers, and attaches each to
@@ -138,7 +138,7 @@ func (c *clusterSource) countRelatedTargets() int {
 // names the server. It returns other errors unchanged.
 func (c *clusterSource) explainUnavailable(err error) error {
 	refused, ok := errors.AsType[*follow.RefusedError](err)
-	if ok && refused.Err.Type == watch.ErrorUnavailable {
+	if ok && refused.Err.Type == watcherr.Unavailable {
 		return &connect.ServerError{Host: c.cluster.Client.Config().Host, Err: refused.Err}
 	}
 	return err

@@ -1,61 +1,62 @@
-package watch
+// Package watcherr describes why a list, a watch or a discovery has failed.
+package watcherr
 
 import (
 	"fmt"
 	"time"
 )
 
-// ErrorType classifies the failure of a list or watch. An informer chooses by
+// Type classifies the failure of a list or watch. An informer chooses by
 // it how to recover. The numbers below are the usual HTTP status codes.
-type ErrorType uint8
+type Type uint8
 
 const (
-	// ErrorUnavailable means that there was no response, a broken connection, or
+	// Unavailable means that there was no response, a broken connection, or
 	// a server error. It is also the type of any failure that has no other.
-	ErrorUnavailable ErrorType = iota
-	// ErrorExpired means that the resourceVersion or continue token is too old (410).
-	ErrorExpired
-	// ErrorTooLargeVersion means that the server has not reached the requested
+	Unavailable Type = iota
+	// Expired means that the resourceVersion or continue token is too old (410).
+	Expired
+	// TooLargeVersion means that the server has not reached the requested
 	// resourceVersion (504).
-	ErrorTooLargeVersion
-	// ErrorTooManyRequests means that the server is throttling requests (429).
-	ErrorTooManyRequests
-	// ErrorUnauthorized means that the server does not accept the credentials (401).
-	ErrorUnauthorized
-	// ErrorForbidden means that the user lacks the permission (403).
-	ErrorForbidden
-	// ErrorNotFound means that the server does not have the kind (404).
-	ErrorNotFound
-	// ErrorInvalid means that the server refuses the parameters (400, 405, 406,
+	TooLargeVersion
+	// TooManyRequests means that the server is throttling requests (429).
+	TooManyRequests
+	// Unauthorized means that the server does not accept the credentials (401).
+	Unauthorized
+	// Forbidden means that the user lacks the permission (403).
+	Forbidden
+	// NotFound means that the server does not have the kind (404).
+	NotFound
+	// Invalid means that the server refuses the parameters (400, 405, 406,
 	// 415 or 422).
-	ErrorInvalid
-	// ErrorMalformed means that the response cannot be read, or that it
+	Invalid
+	// Malformed means that the response cannot be read, or that it
 	// contradicts an earlier one.
-	ErrorMalformed
-	// ErrorBadObject means that one object or event cannot be read. The stream
+	Malformed
+	// BadObject means that one object or event cannot be read. The stream
 	// continues with the next one.
-	ErrorBadObject
+	BadObject
 )
 
-var errorTypeNames = [...]string{
+var typeNames = [...]string{
 	"unavailable", "expired", "too large resource version", "too many requests",
 	"unauthorized", "forbidden", "not found", "invalid", "malformed", "bad object",
 }
 
 // String returns the type in lower-case words, such as "too many requests".
-func (t ErrorType) String() string {
-	if int(t) >= len(errorTypeNames) {
+func (t Type) String() string {
+	if int(t) >= len(typeNames) {
 		return fmt.Sprintf("error kind %d", uint8(t))
 	}
-	return errorTypeNames[t]
+	return typeNames[t]
 }
 
 // MarshalText implements encoding.TextMarshaler. It never fails.
-func (t ErrorType) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
+func (t Type) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
 // Error is the error of a list or watch.
 type Error struct {
-	Type ErrorType
+	Type Type
 	// Code is the HTTP status code with which the server has answered. It is 0 if
 	// the failure has none, for example after a broken connection.
 	Code int
@@ -82,3 +83,12 @@ func (e *Error) Error() string {
 
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
+
+// OrNil converts e to an error that is nil if e is. A plain conversion of a nil
+// pointer would not be nil.
+func (e *Error) OrNil() error {
+	if e == nil {
+		return nil
+	}
+	return e
+}
