@@ -7,7 +7,7 @@
 //
 //   - A [Manager] starts and stops controllers, and lets them share informers.
 //   - A [Controller] is assembled in controller.go and runs in run.go.
-//     sources.go connects it to its informers.
+//     informers.go starts its informers, and sources.go routes their events.
 //   - A [Watch] selects objects, and maps their events to keys. The "primary"
 //     Watch selects the objects that the controller reconciles.
 //   - A [Cache] finds the watched kinds by Go type, and read.go reads them.

@@ -11,7 +11,11 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/finalizer"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/kube"
 )
 
 // The work of adding a finalizer, and of removing it when the user's Cleanup
@@ -247,4 +251,16 @@ func (c *Controller) sharesObjects(other *Controller) bool {
 // overlap reports whether a and b have an element in common.
 func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
+}
+
+// connectFinalizer tells the finalizer about the informer of the primary Watch.
+// An object may stop matching the selectors and still need its cleanup. So the
+// finalizer also gets a function to start a second informer, which watches the
+// objects outside of the selection.
+func (c *Controller) connectFinalizer(kind kube.Kind, primary *factory.Shared) error {
+	acquire := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
+		shared := c.cache.acquire(c.factory, kind, o, primary.Rule())
+		return shared.Source, shared.Informer
+	}
+	return c.finalizer.AddSource(primary.Source, acquire)
 }

@@ -13,18 +13,19 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// This file connects a controller to its informers. The "core", which is the
-// controller.Controller that owns the queue, receives events from "sources".
-// Each source pairs an informer with a function that maps its events to keys.
+// This file routes events to the controller's queue. A controller.Source is one
+// such route: an informer, and a function that maps its events to keys.
 //
-// A kind has several informers if its Watches select different objects. The
-// informer that was started for a Watch is called its "own" informer here.
+// Usually a kind has one Watch, one informer and one source. It gets several
+// informers if its Watches select different objects, for example the Secrets
+// with a label and the Secrets of one namespace. An object can then be in both,
+// and a read returns the newer version. So each Watch needs the events of every
+// informer of its kind, or it could miss the end of a state that Reconcile saw.
 
-// connectKind starts the informers of a kind, makes the kind readable, and adds
-// its sources to the core.
+// connectKind starts the informers of a kind, routes their events to the queue,
+// and makes the kind readable.
 func (c *Controller) connectKind(watched *watchedKind) error {
-	own, err := c.startInformers(watched)
-	if err != nil {
+	if err := c.startInformers(watched); err != nil {
 		return err
 	}
 
@@ -35,141 +36,84 @@ func (c *Controller) connectKind(watched *watchedKind) error {
 	}
 	watched.objects = objects
 
-	// Each Watch listens to every informer of the kind, because selections may
-	// overlap: see newSource.
-	for i, w := range watched.watches {
-		for _, shared := range watched.informers {
-			source := c.newSource(watched, w, own[i], shared)
-			c.core.AddSource(source)
-			if source.Primary && c.finalizer != nil {
-				if err := c.connectFinalizer(watched.kind, shared); err != nil {
-					return err
-				}
+	for _, w := range watched.watches {
+		for _, from := range watched.informers {
+			c.core.AddSource(c.newSource(watched, w, from))
+		}
+		if w.primary && c.finalizer != nil {
+			if err := c.connectFinalizer(watched.kind, w.informer); err != nil {
+				return err
 			}
 		}
 	}
 
 	if watched.isTracked() {
-		objects.Reads = c.connectReads(watched, own)
+		objects.Reads = c.connectReads(watched)
 	}
 	return nil
 }
 
-// startInformers starts the informers of a kind, adds the kind's indexes to
-// them, and stores them in watched.informers. Watches that select the same
-// objects share an informer. In the result, own[i] is the informer of
-// watched.watches[i].
-func (c *Controller) startInformers(watched *watchedKind) ([]*factory.Shared, error) {
-	own := make([]*factory.Shared, len(watched.watches))
-	for i, w := range watched.watches {
-		own[i] = c.cache.acquire(c.factory, watched.kind, w.sourceOptions(), c.ruleFor(w))
-		if slices.Contains(watched.informers, own[i]) {
-			continue
-		}
-
-		watched.informers = append(watched.informers, own[i])
-		if err := c.cache.addIndexes(watched, own[i]); err != nil {
-			return nil, err
-		}
-	}
-	return own, nil
-}
-
-// ruleFor returns the rule by which the informer of a Watch chooses its
-// namespaces. If replicas divide the cache, the rule also limits the informer
-// to the shards (groups of namespaces, each with a Lease) that this process
-// holds.
-func (c *Controller) ruleFor(w Watch) factory.Rule {
-	// Each replica caches the namespaces that a Watch names, whatever its shards.
-	if len(w.Namespaces) > 0 {
-		return factory.Rule{Names: factory.NamesOf(w.Namespaces...)}
-	}
-
-	// The shard of a cluster-scoped object says nothing about the namespaces
-	// that its reconcile needs. So a controller of such objects caches all
-	// shards, unless the objects are the Namespaces themselves.
-	rule := c.cache.rule
-	primary := c.cache.primary().kind
-	if !primary.Namespaced && primary.GVK != listwatch.NamespaceKind.GVK {
-		rule.Shards = nil
-	}
-	return rule
-}
-
-// newSource returns the source through which w receives the events of shared.
-// own is the informer that was started for w.
-func (c *Controller) newSource(
-	watched *watchedKind, w Watch, own, shared *factory.Shared,
-) *controller.Source {
+// newSource returns the source through which w gets the events of an informer.
+func (c *Controller) newSource(watched *watchedKind, w Watch, from *factory.Shared) *controller.Source {
 	source := &controller.Source{
-		Informer:  shared.Informer,
-		Selection: shared.Source,
+		Informer:      from.Informer,
+		Selection:     from.Source,
+		Expect:        from.ExpectEvent,
+		IsDispensable: w.isDispensable(),
 
 		// The pointer is the same for all sources of this kind and Go type, which
 		// tells the core that Reconcile reads them as one cache.
-		Form:   &watched.kind,
-		Expect: shared.ExpectEvent,
-
-		// Whether the start must wait for another Watch's informer is up to the
-		// source of that Watch.
-		IsDispensable: shared != own || w.isDispensable(),
+		Form: &watched.kind,
 	}
 
 	switch {
-	case shared != own:
-		// A read returns the newest version in any informer of the kind. So
-		// Reconcile may see a state of the Watch's objects that only this informer
-		// delivers, and needs its events for them too.
-		source.Map = c.mapRelated(watched, w, own)
+	case from != w.informer:
+		// The informer belongs to another Watch, which decides whether the start
+		// waits for it. Only the objects that w selects too are mapped.
+		source.IsDispensable = true
+		source.Map = c.mapRelated(watched, w, w.informer)
 	case w.primary:
 		source.Primary = true
 		source.Map = c.mapPrimary(w)
 		source.Resync = c.resync
 	default:
-		// All objects of its own informer belong to the Watch, so no selection has
-		// to be checked.
 		source.Map = c.mapRelated(watched, w, nil)
 	}
 	return source
 }
 
-// connectReads adds a kind to the tracker of reads, and returns the handle
-// through which its reads are recorded. It also adds a source for each informer
-// of the kind, so that a change requeues the keys that have read the object.
-// own is the result of startInformers.
-func (c *Controller) connectReads(watched *watchedKind, own []*factory.Shared) *reads.Kind {
+// connectReads adds the sources for hark.Reads, which map a change to the keys
+// whose reconciles have read the object. It returns the handle through which
+// these reads are recorded.
+func (c *Controller) connectReads(watched *watchedKind) *reads.Kind {
 	metadataOnly := listwatch.OptionsFor(listwatch.Options{}, watched.goType).MetadataOnly
 	tracked := c.tracker.AddKind(reads.OptionsFor(&watched.kind, watched.informers, metadataOnly))
 
-	for _, shared := range watched.informers {
-		deciding := watched.readWatchesFor(shared, own)
-
-		// An event requeues its readers if one of these Watches accepts it. There
-		// are none if the kind is tracked only because of Owns with OnDemand. No
-		// event passes then, and the Watch's Mapper enqueues the owners instead.
+	for _, from := range watched.informers {
+		// There are no such Watches if the kind is tracked only because of Owns with
+		// OnDemand. No event passes then, and Owns enqueues the owners instead.
+		watches := watched.readWatchesFor(from)
 		passes := func(kind *kube.Kind, e informer.Event) bool {
-			return slices.ContainsFunc(deciding, func(w Watch) bool {
+			return slices.ContainsFunc(watches, func(w Watch) bool {
 				return c.passesFilter(w, kind, e)
 			})
 		}
-		c.core.AddSource(tracking.Source(tracked, &watched.kind, shared, passes))
+		c.core.AddSource(tracking.Source(tracked, &watched.kind, from, passes))
 	}
 	return tracked
 }
 
-// readWatchesFor returns the Watches whose filters decide whether an event of
-// shared requeues the keys that have read the object. These are the Watches
-// made by hark.Reads whose own informer is shared. If there is none, they are
-// all the kind's Watches made by hark.Reads. own is the result of
-// startInformers.
-func (k *watchedKind) readWatchesFor(shared *factory.Shared, own []*factory.Shared) []Watch {
+// readWatchesFor returns the Watches made by hark.Reads whose filters apply to
+// the events of an informer. These are the ones that use the informer, or all
+// of them if none does.
+func (k *watchedKind) readWatchesFor(from *factory.Shared) []Watch {
 	var all, using []Watch
-	for i, w := range k.watches {
+	for _, w := range k.watches {
 		if !w.Reads {
 			continue
 		}
 		all = append(all, w)
-		if own[i] == shared {
+		if w.informer == from {
 			using = append(using, w)
 		}
 	}
@@ -178,18 +122,6 @@ func (k *watchedKind) readWatchesFor(shared *factory.Shared, own []*factory.Shar
 		return all
 	}
 	return using
-}
-
-// connectFinalizer tells the finalizer about the informer of the primary Watch.
-// An object may stop matching the selectors and still need its cleanup. So the
-// finalizer also gets a function to start a second informer, which watches the
-// objects outside of the selection.
-func (c *Controller) connectFinalizer(kind kube.Kind, primary *factory.Shared) error {
-	acquire := func(o listwatch.Options) (*listwatch.Source, *informer.Informer) {
-		shared := c.cache.acquire(c.factory, kind, o, primary.Rule())
-		return shared.Source, shared.Informer
-	}
-	return c.finalizer.AddSource(primary.Source, acquire)
 }
 
 // connectNamespaces adds the informer of Namespaces to the core, if the Manager
@@ -208,39 +140,5 @@ func (c *Controller) connectNamespaces() {
 				return
 			}
 		}
-	}
-}
-
-// acquire returns a running informer from the factory. disconnect releases it.
-func (c *Cache) acquire(
-	f *factory.Factory, kind kube.Kind, o listwatch.Options, rule factory.Rule,
-) *factory.Shared {
-	i := f.Acquire(kind, o, rule)
-	c.undo = append(c.undo, i.Release)
-	i.Start()
-	return i
-}
-
-// addIndexes adds the indexes of a kind to one of its informers. disconnect
-// removes them, because the informer may go on for other controllers.
-func (c *Cache) addIndexes(watched *watchedKind, to *factory.Shared) error {
-	for _, index := range watched.indexes {
-		remove, err := cached.UseIndex(to, index)
-		if err != nil {
-			return err
-		}
-		c.undo = append(c.undo, remove)
-	}
-	return nil
-}
-
-// disconnect makes reads fail, and undoes all that connectKind has done to the
-// factory.
-func (c *Cache) disconnect() {
-	// Close stopped first. A list checks it when it has finished, and so notices if
-	// an index may have been removed under it: see listEncoded.
-	close(c.stopped)
-	for _, undo := range slices.Backward(c.undo) {
-		undo()
 	}
 }

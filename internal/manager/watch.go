@@ -77,6 +77,10 @@ type Watch struct {
 	primary           bool // the Watch selects the objects to reconcile
 	dropManagedFields bool // a copy of Options.DropManagedFields
 	allowStale        bool // a copy of Options.AllowStale
+
+	// informer caches the objects that the Watch selects. It is nil until
+	// startInformers sets it.
+	informer *factory.Shared
 }
 
 // Filter reports whether an event may lead to reconciles. FilterOf makes one
