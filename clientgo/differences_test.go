@@ -100,6 +100,32 @@ func TestOrder_isKeptForAKindWithAnUnwrappedClient(t *testing.T) {
 	}
 }
 
+// A program creates a Secret and then a ConfigMap. Once it sees the ConfigMap, it
+// expects the Secret. The remedy is to port both kinds.
+func TestOrder_aKindThatIsNotPortedIsOvertaken(t *testing.T) {
+	for _, portsSecrets := range []bool{false, true} {
+		contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+			api := w.Client.CoreV1()
+			if w.IsHark && portsSecrets {
+				rig.Must(w, clientgo.Use(w.Factory, api.Secrets(""), nil))
+			}
+			secrets := w.Factory.Core().V1().Secrets().Informer().GetStore()
+			startWithLateWatches(w)
+
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+			_, err := api.Secrets("default").Create(w.Context(), secret, metav1.CreateOptions{})
+			rig.Must(w, err)
+			contract.Expect(w, "[marker=1]", listAfterMarker(w))
+
+			want := "[default/a]"
+			if w.IsHark && !portsSecrets {
+				want = "[]"
+			}
+			contract.Expect(w, want, secrets.ListKeys())
+		})
+	}
+}
+
 // The remedy is to make all clients from one result of WrapConfig.
 func TestOrder_aClientFromAnotherConfigIsOvertaken(t *testing.T) {
 	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {

@@ -138,3 +138,30 @@ func TestPool_followsItsOptions(t *testing.T) {
 		}
 	})
 }
+
+func TestPool_explainsItsShutdownAndEndsWithinAPodsGracePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, terminate := context.WithCancel(t.Context())
+		defer terminate()
+		work := func(ctx context.Context, _ string) (workqueue.Result, error) {
+			terminate()
+			<-ctx.Done()
+			return workqueue.Result{}, ctx.Err()
+		}
+
+		queue := workqueue.New(workqueue.Options[string]{})
+		defer queue.ShutDown()
+		queue.Add("slow")
+		var log strings.Builder
+		options := workqueue.PoolOptions[string]{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+
+		began := time.Now()
+		err := workqueue.NewPool(queue, work, options).Run(ctx)
+		if took := time.Since(began); !errors.Is(err, workqueue.ErrDrainTimeout) || took > 25*time.Second {
+			t.Errorf("Run = %v after %v; want ErrDrainTimeout well within 30 s", err, took)
+		}
+		if !strings.Contains(log.String(), "oldest=slow timeout=20s") {
+			t.Errorf("the log does not say what the shutdown waits for:\n%s", &log)
+		}
+	})
+}

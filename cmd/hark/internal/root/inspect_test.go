@@ -101,6 +101,7 @@ func TestInspect_showsFailingKeysAndTheirErrors(t *testing.T) {
 			`rollout +has a backlog|rollout +keeping up`,
 			`rollout/shop/checkout +parked +60m +3`,
 		}},
+		{"inspect " + strings.TrimPrefix(addr, "127.0.0.1"), []string{`^web-operator`}},
 		{"inspect --lang zh http://" + addr + "/#token=x", []string{`rollout/shop/checkout 已搁置，不再重试`}},
 		{"inspect " + addr + " checkout", []string{
 			`^rollout/shop/checkout  ConfigMap  parked`,
