@@ -69,6 +69,10 @@ type Env struct {
 
 	// Stdout writes to Out, and remembers the first error.
 	Stdout *Output
+	// LimitWrites keeps a stalled reader of stdout or stderr from holding up a
+	// shutdown. After its first call, a write that stays blocked for three seconds
+	// fails with ErrOutputBlocked. It is safe for concurrent use.
+	LimitWrites func()
 	// Arguments are the arguments to parse, without the program's name.
 	Arguments []string
 	// ProgramName is the name to show to users: "hark" or "kubectl hark".
@@ -96,11 +100,20 @@ type Env struct {
 	loggedWaits sync.Map
 	// stderrMu keeps concurrent writes to Err from interleaving.
 	stderrMu sync.Mutex
+	stderr   timeoutWriter // writes to Err
 }
 
 // NewEnv returns the environment of one invocation.
 func NewEnv(p Process) *Env {
-	env := &Env{Process: p, Stdout: &Output{w: p.Out}, ProgramName: "hark"}
+	limited := make(chan struct{})
+	env := &Env{
+		Process:     p,
+		Stdout:      &Output{w: &timeoutWriter{stream: p.Out, limited: limited}},
+		LimitWrites: sync.OnceFunc(func() { close(limited) }),
+		ProgramName: "hark",
+		stderr:      timeoutWriter{stream: p.Err, limited: limited},
+	}
+
 	name := "hark"
 	if len(p.Args) > 0 {
 		name = programName(p.Args[0])

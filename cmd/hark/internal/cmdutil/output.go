@@ -65,7 +65,7 @@ func (env *Env) Warn(warning string, hint text.Message) {
 func (env *Env) WriteStderr(block []byte) {
 	env.stderrMu.Lock()
 	defer env.stderrMu.Unlock()
-	_, _ = env.Err.Write(block)
+	_, _ = env.stderr.Write(block)
 }
 
 // WriteJSON writes a document on one line, without control characters.

@@ -48,6 +48,12 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 		return f
 	}
 
+	if errors.Is(err, cmdutil.ErrOutputBlocked) {
+		f.Message = "error: " + env.Say(text.OutputBlocked)
+		f.Try = env.Say(text.TryOutputFile)
+		return f
+	}
+
 	// What remains are failed requests. A ServerError comes from WithTimeout or a
 	// command, and a RefusedError from a list or watch that was given up.
 	if server, ok := errors.AsType[*ServerError](err); ok {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"strings"
 	"sync"
@@ -26,6 +25,8 @@ func Main(ctx context.Context, p cmdutil.Process) int {
 	discardLogs()
 
 	env := cmdutil.NewEnv(p)
+	defer context.AfterFunc(ctx, env.LimitWrites)()
+
 	root := newRoot(env)
 	root.SetArgs(env.Arguments)
 	root.SetIn(p.In)
@@ -59,7 +60,7 @@ func reportResult(env *cmdutil.Env, err error) int {
 	}
 
 	failure := connect.Explain(env, err)
-	printFailure(env.Err, failure)
+	env.WriteStderr(formatFailure(failure))
 	return failure.Code
 }
 
@@ -76,15 +77,16 @@ func wasEndedByUser(env *cmdutil.Env, err error) bool {
 	return isReaderGone || isInterrupted
 }
 
-// printFailure prints a failure to standard error and ignores errors of writing.
-func printFailure(w io.Writer, f *cmdutil.Failure) {
-	_, _ = fmt.Fprintln(w, text.Printable(cmdutil.OneLine(f.Message)))
+// formatFailure returns the lines that tell the user about a failure.
+func formatFailure(f *cmdutil.Failure) []byte {
+	lines := fmt.Appendln(nil, text.Printable(cmdutil.OneLine(f.Message)))
 	if f.Excerpt != "" {
 		for line := range strings.SplitSeq(f.Excerpt, "\n") {
-			_, _ = fmt.Fprintln(w, text.Printable(line))
+			lines = fmt.Appendln(lines, text.Printable(line))
 		}
 	}
 	if f.Try != "" {
-		_, _ = fmt.Fprintln(w, "try: "+text.Printable(f.Try))
+		lines = fmt.Appendln(lines, "try: "+text.Printable(f.Try))
 	}
+	return lines
 }

@@ -85,6 +85,9 @@ func (r *Runner) Run(ctx context.Context, source Source) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
+	// --grace limits the shutdown after --for too, and not only after a signal.
+	defer context.AfterFunc(ctx, r.env.LimitWrites)()
+
 	r.Command.Env = append(r.Command.Env, "HARK_FIELD_MANAGER="+r.Options.FieldManager)
 	r.output = &reporter{
 		env:        r.env,

@@ -35,6 +35,16 @@ var (
 		"TMPDIR=DIR {command}，换一个可写的目录；{folder} 不可写")
 )
 
+// The reader of standard output has stalled during a shutdown.
+var (
+	OutputBlocked = message(
+		"stdout stayed blocked while hark was stopping, so the rest of the output is lost",
+		"退出期间标准输出一直阻塞，剩余的输出已丢失")
+	TryOutputFile = message(
+		"check the program that reads the output, or redirect it to a file",
+		"检查读取输出的程序，或者把输出重定向到文件")
+)
+
 // Hints for a type, field or namespace that cannot be watched, from packages
 // connect and selection.
 var (
