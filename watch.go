@@ -148,7 +148,8 @@ func (w Watch) WithFieldSelector(selector string) Watch {
 
 // OfKind returns a Watch of a kind. It is needed for types that the client's
 // scheme does not have, such as unstructured.Unstructured. One type may be
-// watched with several kinds: see Cache.OfKind.
+// watched with several kinds: see Cache.OfKind. If the type lacks fields of the
+// kind, write with a patch, because an Update would erase them.
 func (w Watch) OfKind(gvk schema.GroupVersionKind) Watch {
 	w.untyped.GVK = gvk
 	return w

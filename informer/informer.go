@@ -105,11 +105,9 @@ func Select[T any](
 func findKind[T any](
 	ctx context.Context, f *Factory, gvk schema.GroupVersionKind, o SelectOptions,
 ) (kind kube.Kind, err error) {
-	if gvk.Empty() {
-		gvk, err = f.shared.Client().GVKFor(new(T))
-		if err != nil {
-			return kube.Kind{}, err
-		}
+	gvk, err = factory.GVKFor(f.shared.Client(), reflect.TypeFor[T](), gvk)
+	if err != nil {
+		return kube.Kind{}, err
 	}
 
 	if o.Optional {

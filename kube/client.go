@@ -44,7 +44,6 @@ const (
 type Client struct {
 	handle
 
-	scheme    *runtime.Scheme
 	discovery *discoveryCache
 }
 
@@ -122,12 +121,12 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		Limiter:         connection.NewLimiter(config),
 		ResponseTimeout: timeout,
 		Discovery:       kinds,
+		Scheme:          cmp.Or(o.Scheme, scheme.Scheme),
 		Writes:          hub,
 		Restores:        new(restore.Notifier),
 	}
 	return &Client{
 		handle:    opaque.Wrap(shared),
-		scheme:    cmp.Or(o.Scheme, scheme.Scheme),
 		discovery: kinds,
 	}, nil
 }

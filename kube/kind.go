@@ -144,7 +144,7 @@ func (c *Client) GVKFor(object any) (schema.GroupVersionKind, error) {
 		return schema.GroupVersionKind{}, fmt.Errorf("kube: %T is not an API type; %s", object, adviceOnGVK)
 	}
 
-	kinds, _, err := c.scheme.ObjectKinds(known)
+	kinds, _, err := c.connection().Scheme.ObjectKinds(known)
 	if err != nil {
 		err = fmt.Errorf("kube: the kind of %T is not known; add it to kube.Options.Scheme, or %s: %w",
 			object, adviceOnGVK, err)

@@ -271,6 +271,43 @@ func TestGet_saysToDropTheStarOfItsTypeArgument(t *testing.T) {
 	})
 }
 
+func TestRun_explainsAKindThatDoesNotFitItsType(t *testing.T) {
+	secret := corev1.SchemeGroupVersion.WithKind("Secret")
+	misspelled := corev1.SchemeGroupVersion.WithKind("Secert")
+
+	for name, c := range map[string]struct {
+		watch  hark.Watch
+		advice string // in the error or the log
+	}{
+		"a pointer":        {hark.Owns[*corev1.Secret]().OfKind(secret), "remove the *"},
+		"an interface":     {hark.Owns[metav1.Object]().OfKind(secret), "use a struct type"},
+		"a list":           {hark.Owns[corev1.SecretList](), "use the type of its items"},
+		"another kind":     {hark.Owns[corev1.Pod]().OfKind(secret), "leave out the GVK"},
+		"a misspelled one": {hark.Owns[corev1.Secret]().OfKind(misspelled), "leave out the GVK"},
+		"an unknown one": {
+			hark.Owns[metav1.PartialObjectMetadata]().OfKind(misspelled), "kubectl api-resources",
+		},
+		"the right one": {hark.Owns[corev1.Secret]().OfKind(secret), "controller started"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var log strings.Builder
+			logger := slog.New(slog.NewTextHandler(&log, nil))
+			manager := hark.NewManager(rig.New(t).Client, hark.ManagerOptions{Logger: logger})
+			hark.New(manager, hark.Options[corev1.ConfigMap]{
+				Reconcile: rig.DoNothing,
+				Watches:   []hark.Watch{c.watch},
+			})
+
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			err := manager.Run(ctx)
+			if got := fmt.Sprintln(err, &log); !strings.Contains(got, c.advice) {
+				t.Errorf("%s: want %q in:\n%s", name, c.advice, got)
+			}
+		})
+	}
+}
+
 func TestOwns_runsTheOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)

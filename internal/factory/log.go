@@ -160,7 +160,8 @@ func hintFor(err error) string {
 	_, isMissing := errors.AsType[*kube.NoKindError](err)
 	switch {
 	case isMissing, reason != nil && reason.Type == watcherr.NotFound:
-		return "install the CRD of this kind, or mark its Watch as Optional"
+		return "compare group, version and kind with kubectl api-resources; " +
+			"if they are right, install the CRD, or mark a related Watch as Optional"
 	case reason == nil:
 		return ""
 	case reason.Type == watcherr.Forbidden:

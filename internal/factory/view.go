@@ -39,11 +39,10 @@ func KeepsView(e informer.Event) bool {
 // schemaTimeout limits the request for an OpenAPI document.
 const schemaTimeout = 10 * time.Second
 
-// CheckView returns an error if o.View does not fit the kind. If the view names
-// the Go type of a kind, that must be the same kind. Otherwise the view's
-// fields are compared with the server's OpenAPI schema. If the schema cannot be
-// fetched or lacks the kind, CheckView logs a warning and returns nil. The
-// options must be valid.
+// CheckView compares the fields of o.View with the server's OpenAPI schema, if
+// the view names no Go type to compare them with. If the schema cannot be fetched
+// or lacks the kind, CheckView logs a warning and returns nil. The options must
+// be valid.
 func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Options) error {
 	if o.View == nil {
 		return nil
@@ -55,21 +54,6 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Opt
 
 	if plan.NeedsSchema {
 		return f.checkViewFields(ctx, kind, o.View, plan)
-	}
-	return f.checkViewKind(kind, o.View)
-}
-
-// checkViewKind checks a view that names the Go type of its kind. A view of
-// only the metadata fits every kind.
-func (f *Factory) checkViewKind(kind kube.Kind, viewType reflect.Type) error {
-	viewed, err := f.client.GVKFor(reflect.New(viewType).Interface())
-	if err != nil {
-		return nil //nolint:nilerr // the type's kind is unknown, so there is nothing to compare
-	}
-
-	fitsKind := viewed == kind.GVK || viewed.Kind == "PartialObjectMetadata"
-	if !fitsKind {
-		return fmt.Errorf("%s is a view of %s, but is used for %s", viewType, viewed, kind.GVK)
 	}
 	return nil
 }

@@ -229,10 +229,15 @@ func (c *Cache) findKind(t reflect.Type) (found *watchedKind, err error) {
 		}
 	}
 
-	switch {
-	case found != nil:
+	if found != nil {
 		return found, nil
-	case !c.chosenKind.Empty():
+	}
+
+	// Do not advise a Watch that Run would reject.
+	if err := factory.CheckTypeArgument(t); err != nil {
+		return nil, fmt.Errorf("hark: %w: %w", ErrNotWatched, err)
+	}
+	if !c.chosenKind.Empty() {
 		return nil, fmt.Errorf("hark: %w: add hark.Reads[%s]().OfKind(…) for %q to Options.Watches",
 			ErrNotWatched, NameInSource(t), c.chosenKind)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"sync"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -55,13 +54,11 @@ func (c *Controller) prepare() error {
 			}
 		}
 
-		if watched.gvk.Empty() {
-			gvk, err := c.manager.client.GVKFor(reflect.New(watched.goType).Interface())
-			if err != nil {
-				return err
-			}
-			watched.gvk = gvk
+		gvk, err := factory.GVKFor(c.manager.client, watched.goType, watched.gvk)
+		if err != nil {
+			return err
 		}
+		watched.gvk = gvk
 		c.setKindStatus(watched, nil) // no error so far
 	}
 	return nil

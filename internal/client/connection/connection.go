@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
 	clientmetrics "k8s.io/client-go/tools/metrics"
@@ -41,6 +42,9 @@ type Connection struct {
 
 	// Discovery is asked when the server does not find a resource.
 	Discovery Discovery
+
+	// Scheme maps Go types to kinds.
+	Scheme *runtime.Scheme
 
 	// Writes passes the responses to writes on to the informers, so that their
 	// caches show a write before its watch event arrives. It sees the requests of
