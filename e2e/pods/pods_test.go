@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -51,7 +52,7 @@ func TestManifest_runsTheScriptsOfEachRevision(t *testing.T) {
 	j.awaitRun("good")
 
 	t.Log("a rollout that gets stuck, while the old pods are replaced")
-	manifest := j.apply("#!/no/such/interpreter\n")
+	j.apply("#!/no/such/interpreter\n", "--shards", "2")
 	j.await("Error|CrashLoopBackOff", func() string { return j.kubectl("get", "pods") })
 	j.kubectl("delete", "pods", "--all")
 	j.awaitRun("good")
@@ -59,8 +60,12 @@ func TestManifest_runsTheScriptsOfEachRevision(t *testing.T) {
 	j.awaitRun("good")
 
 	t.Log("the uninstall, as the manifest's comment describes it")
+	manifest := j.apply("#!/bin/sh\necho good") // it lacks the second Lease
 	j.kubectl("delete", "-f", "job.yaml")
-	j.kubectl(strings.Fields(regexp.MustCompile(`delete configmaps .*`).FindString(manifest))...)
+	for _, command := range regexp.MustCompile(`delete \S+,.*`).FindAllString(manifest, -1) {
+		j.kubectl(strings.Fields(command)...)
+	}
+
 	j.await(`^configmap/kube-root-ca.crt\s+serviceaccount/default\s*$`, func() string {
 		return j.kubectl("get", "all,configmaps,serviceaccounts,leases,roles,rolebindings,pdb", "-o", "name")
 	})
@@ -73,11 +78,14 @@ type job struct {
 }
 
 // apply deploys a script that runs every second, and returns the manifest.
-func (j job) apply(script string) string {
+func (j job) apply(script string, flags ...string) string {
 	j.t.Helper()
 	j.check(os.WriteFile(filepath.Join(j.dir, "job.sh"), []byte(script), 0o755))
-	manifest := j.run(j.hark, "manifest", "configmaps", "kube-root-ca.crt", "-n", j.name,
-		"--name", "job", "--image", *image, "--resync", "1s", "--script", "job.sh", "--", "./job.sh")
+	args := []string{
+		"manifest", "configmaps", "kube-root-ca.crt", "-n", j.name,
+		"--name", "job", "--image", *image, "--resync", "1s", "--script", "job.sh",
+	}
+	manifest := j.run(j.hark, slices.Concat(args, flags, []string{"--", "./job.sh"})...)
 
 	j.check(os.WriteFile(filepath.Join(j.dir, "job.yaml"), []byte(manifest), 0o644))
 	j.kubectl("apply", "-f", "job.yaml")

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -112,6 +113,21 @@ func TestManifest_givesEachVersionOfTheScriptsItsOwnConfigMap(t *testing.T) {
 	}
 	if nameFor("manifest_test.go") == first {
 		t.Errorf("different scripts are both in %q", first)
+	}
+}
+
+func TestManifest_labelsEachObjectForTheUninstall(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	_, out, _ := c.manifestPod("--script doc.go --shards 2 --allow get=nodes --allow get=pods:n=other")
+	selector, err := labels.Parse(regexp.MustCompile(`-A -l (.*)`).FindStringSubmatch(out)[1])
+	c.do(err)
+
+	for _, document := range strings.Split(out, "---\n")[1:] {
+		var object metav1.PartialObjectMetadata
+		c.do(yaml.Unmarshal([]byte(document), &object))
+		if !selector.Matches(labels.Set(object.Labels)) {
+			t.Errorf("%s %s does not match %s", object.Kind, object.Name, selector)
+		}
 	}
 }
 

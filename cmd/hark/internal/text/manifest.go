@@ -59,11 +59,12 @@ To limit them, leave it out, and bind the role in each selected namespace:
 		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
 如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`)
+	ManifestUndo = message(
+		"kubectl rollout undo restores scripts, but not permissions. If those changed, apply the old manifest.",
+		"kubectl rollout undo 只恢复脚本，不恢复权限。如果权限有变，请重新 apply 旧的清单。")
 	ManifestUninstall = message(
-		`To uninstall, pass this manifest to "kubectl delete -f", and then delete the scripts of other revisions:
-  kubectl -n {namespace} delete configmaps -l {selector}`,
-		`卸载时，先对这份清单执行 "kubectl delete -f"，再删除其他版本的脚本：
-  kubectl -n {namespace} delete configmaps -l {selector}`)
+		"To uninstall, pass this manifest to kubectl delete -f. Then delete what earlier versions have left:",
+		"卸载时，先对这份清单运行 kubectl delete -f，再删除旧版本留下的对象：")
 	ManifestPortForward = message(
 		"When the pods run, forward the ports of the leader:",
 		"Pod 运行后，用这条命令转发 leader 的端口：")

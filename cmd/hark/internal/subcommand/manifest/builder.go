@@ -76,10 +76,8 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 		comment += "\n" + env.Say(text.ManifestClusterBinding,
 			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name)
 	}
-	if len(b.scripts) > 0 {
-		comment += "\n" + env.Say(text.ManifestUninstall,
-			"namespace", b.namespace, "selector", scriptsLabel+"="+b.name)
-	}
+	comment += "\n" + env.Say(text.ManifestUndo)
+	comment += "\n" + b.uninstallAdvice(env)
 	comment += "\n" + b.accessAdvice(env)
 	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
 
@@ -123,8 +121,22 @@ func (b *manifestBuilder) objects(rules ruleSet, args []string) []runtime.Object
 	return append(objects, b.disruptionBudget(), deployment)
 }
 
-// labels returns the labels of all objects. They also select the pods.
+// These labels let the user find what earlier manifests of a job have left. The
+// pods' label is not enough, because the user's own objects may have that too.
+const (
+	jobLabel          = "hark.gocampus.github.io/job"
+	jobNamespaceLabel = "hark.gocampus.github.io/job-namespace"
+)
+
+// labels returns the labels of all objects in the manifest.
 func (b *manifestBuilder) labels() map[string]string {
+	labels := b.podLabels()
+	labels[jobLabel] = b.name
+	labels[jobNamespaceLabel] = b.namespace
+	return labels
+}
+
+func (b *manifestBuilder) podLabels() map[string]string {
 	return map[string]string{"app.kubernetes.io/name": b.name}
 }
 
@@ -150,6 +162,17 @@ func (b *manifestBuilder) leaseNames() []string {
 		names = append(names, fmt.Sprintf("%s-%d", b.name, i))
 	}
 	return names
+}
+
+// uninstallAdvice returns the commands that delete the objects of earlier
+// manifests. There are two, because only the second needs access to the whole
+// cluster.
+func (b *manifestBuilder) uninstallAdvice(env *cmdutil.Env) string {
+	job := jobLabel + "=" + b.name
+	return env.Say(text.ManifestUninstall) +
+		"\n  kubectl -n " + b.namespace + " delete configmaps,leases -l " + job +
+		"\n  kubectl delete roles,rolebindings,clusterroles,clusterrolebindings -A -l " +
+		job + "," + jobNamespaceLabel + "=" + b.namespace
 }
 
 // accessAdvice returns lines that tell the user how to reach the metrics and

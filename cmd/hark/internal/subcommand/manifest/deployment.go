@@ -49,7 +49,7 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 				},
 			},
 			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: b.labels()},
+				ObjectMeta: metav1.ObjectMeta{Labels: b.podLabels()},
 				Spec:       b.podSpec(args),
 			},
 		},
@@ -57,7 +57,7 @@ func (b *manifestBuilder) deploymentObject(args []string) *appsv1.Deployment {
 }
 
 func (b *manifestBuilder) podSelector() *metav1.LabelSelector {
-	return &metav1.LabelSelector{MatchLabels: b.labels()}
+	return &metav1.LabelSelector{MatchLabels: b.podLabels()}
 }
 
 // podSpec returns the spec of the pods. They prefer different nodes, but can

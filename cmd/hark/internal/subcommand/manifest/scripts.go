@@ -104,11 +104,6 @@ func checkExecutable(env *cmdutil.Env, scripts map[string]string, executable str
 	return nil
 }
 
-// scriptsLabel marks the ConfigMaps of all revisions of a job, so that they can
-// be deleted together. The job's usual label is not enough, because the user's
-// own ConfigMaps may have that too.
-const scriptsLabel = "hark.gocampus.github.io/scripts-of"
-
 // scriptsConfigMap returns the ConfigMap that holds the scripts.
 func (b *manifestBuilder) scriptsConfigMap() *corev1.ConfigMap {
 	scripts := &corev1.ConfigMap{
@@ -117,7 +112,6 @@ func (b *manifestBuilder) scriptsConfigMap() *corev1.ConfigMap {
 		Immutable:  new(true),
 		Data:       b.scripts,
 	}
-	scripts.Labels[scriptsLabel] = b.name
 
 	// Each version of the scripts has its own name. With one name for all, the
 	// kubelet would put new scripts into old pods, and a rollback would keep them.
