@@ -10,6 +10,7 @@ import (
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/display/shorten"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
@@ -104,7 +105,7 @@ func fieldSortWeight(path string) int {
 }
 
 // encodeShortValue encodes a value as JSON. If that takes more than maxValue
-// bytes, it returns a JSON string with the beginning of the encoding instead,
+// bytes, it returns a JSON string with both ends of the encoding instead,
 // so that the result is still valid JSON.
 func encodeShortValue(value any) json.RawMessage {
 	encoded, err := json.Marshal(value)
@@ -112,7 +113,6 @@ func encodeShortValue(value any) json.RawMessage {
 		return encoded
 	}
 
-	beginning := strings.ToValidUTF8(string(encoded[:maxValue]), "")
-	encoded, _ = json.Marshal(beginning + "…") // a string always encodes
+	encoded, _ = json.Marshal(shorten.Middle(string(encoded), maxValue)) // a string always encodes
 	return encoded
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/printer/status"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/display/shorten"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -19,9 +20,9 @@ import (
 // timeLayout is the format of the time at the beginning of a line.
 const timeLayout = "15:04:05"
 
-// maxValueWidth limits the old or new value of a changed field, in terminal
-// cells. The JSON and YAML formats print values in full.
-const maxValueWidth = 120
+// maxValueBytes limits the old or new value of a changed field. It has room for
+// a typical message about an image that cannot be pulled.
+const maxValueBytes = 480
 
 // The ANSI escape sequences for colours.
 const (
@@ -148,7 +149,7 @@ func AppendChange(dst []byte, change diff.Change) []byte {
 		dst, "    ~ %s: %s → %s\n", path, formatValue(change.Old), formatValue(change.New))
 }
 
-// formatValue formats a value as compact JSON, truncated to maxValueWidth.
+// formatValue formats a value as compact JSON, shortened to maxValueBytes.
 func formatValue(v any) string {
 	var b strings.Builder
 	encoder := json.NewEncoder(&b)
@@ -156,5 +157,5 @@ func formatValue(v any) string {
 	if err := encoder.Encode(v); err != nil {
 		return "?" // cannot happen: v was decoded from JSON
 	}
-	return text.Truncate(text.Printable(strings.TrimSuffix(b.String(), "\n")), maxValueWidth)
+	return shorten.Middle(text.Printable(strings.TrimSuffix(b.String(), "\n")), maxValueBytes)
 }

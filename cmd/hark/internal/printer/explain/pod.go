@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -104,13 +105,13 @@ func (e *explanation) describeStartOrEnd(old, now corev1.ContainerStatus) {
 }
 
 // describeWaiting says why a container waits, but only when the wait begins or
-// its reason changes.
+// its reason or message changes.
 func (e *explanation) describeWaiting(old, now corev1.ContainerStatus) {
 	waiting := now.State.Waiting
 	if waiting == nil {
 		return
 	}
-	if was := old.State.Waiting; was != nil && was.Reason == waiting.Reason {
+	if was := old.State.Waiting; was != nil && *was == *waiting {
 		return
 	}
 
@@ -144,14 +145,25 @@ func showsTermination(old corev1.ContainerStatus, end *corev1.ContainerStateTerm
 // terminationSentence returns the sentence about how a container ended.
 func (e *explanation) terminationSentence(name string, end *corev1.ContainerStateTerminated) string {
 	code := strconv.Itoa(int(end.ExitCode))
+
+	var causes []string
 	switch end.Reason {
 	case "OOMKilled":
 		return e.lang.Say(text.ContainerOOMKilled, "name", name, "code", code)
 	case "", "Error", "Completed":
 		// These reasons add nothing to the exit code.
+	default:
+		causes = append(causes, end.Reason)
+	}
+	if message := strings.Join(strings.Fields(end.Message), " "); message != "" {
+		causes = append(causes, message)
+	}
+
+	if len(causes) == 0 {
 		return e.lang.Say(text.ContainerEnded, "name", name, "code", code)
 	}
-	return e.lang.Say(text.ContainerEndedBecause, "name", name, "code", code, "reason", end.Reason)
+	return e.lang.Say(text.ContainerEndedBecause,
+		"name", name, "code", code, "reason", strings.Join(causes, ": "))
 }
 
 // ordinal formats n as an ordinal number, such as 5th. The Chinese messages
