@@ -42,7 +42,7 @@ func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 // and keeps their keys. It also replaces the labels and annotations that may
 // contain a copy of a value, such as kubectl's last-applied-configuration.
 func Secret(secret map[string]any) {
-	maskSecret(secret, encodedAndDecodedValues(secret), maskReplacer(nil))
+	maskSecret(secret, currentAndEarlierValues(secret), maskReplacer(nil))
 }
 
 // Pair is like Secret for two versions of one Secret. Where a value or an
@@ -50,12 +50,21 @@ func Secret(secret map[string]any) {
 // of Mask. So a diff of the results still shows which values have changed.
 func Pair(older, newer map[string]any) {
 	// Either version may contain a copy of the other's values.
-	leaks := append(encodedAndDecodedValues(older), encodedAndDecodedValues(newer)...)
+	leaks := append(currentAndEarlierValues(older), currentAndEarlierValues(newer)...)
 
 	// Mask the newer version first, because that compares its values with those
 	// of the older version, which must still be intact.
 	maskSecret(newer, leaks, maskReplacer(older))
 	maskSecret(older, leaks, maskReplacer(nil))
+}
+
+// currentAndEarlierValues returns the values to search for in a Secret's metadata.
+func currentAndEarlierValues(secret map[string]any) []string {
+	values := encodedAndDecodedValues(secret)
+	for _, earlier := range copiesInAnnotations(secret) {
+		values = append(values, encodedAndDecodedValues(earlier)...)
+	}
+	return values
 }
 
 // replacer is a function that returns the replacement for a value. field is

@@ -114,6 +114,19 @@ func BenchmarkSecret_manyValuesAndALongAnnotation(b *testing.B) {
 	}
 }
 
+func TestSecret_masksCopiesOfEarlierValues(t *testing.T) {
+	secret := secretWith("current")
+	secret["metadata"] = map[string]any{"annotations": map[string]any{
+		"kubectl.kubernetes.io/last-applied-configuration": `{"stringData":{"v":"earlier"}}`,
+		"example.com/dsn": "postgres://user:earlier@host",
+	}}
+
+	redact.Secret(secret)
+	if got := fmt.Sprint(secret); strings.Contains(got, "earlier") {
+		t.Errorf("an earlier value is in %s", got)
+	}
+}
+
 func TestText_findsEarlierValuesInAnnotations(t *testing.T) {
 	secret := secretWith("current")
 	secret["metadata"] = map[string]any{"annotations": map[string]any{
