@@ -58,6 +58,7 @@ var interpreters = map[string]interpreter{
 	"perl":   {code: "eE", value: "I"},
 	"ruby":   {code: "e", value: "rIC"},
 	"node":   {code: "ep", value: "rC"},
+	"nodejs": {code: "ep", value: "rC"},
 	"php":    {code: "r", value: "dc"},
 }
 
@@ -104,6 +105,7 @@ var filters = map[string]map[string]int{
 	"awk":  awkOptions,
 	"gawk": awkOptions,
 	"mawk": awkOptions,
+	"nawk": awkOptions,
 }
 
 var (
@@ -112,7 +114,8 @@ var (
 		"--indent": 1, "-L": 1, "--library-path": 1,
 	}
 	yqOptions = map[string]int{
-		"e": 0, "eval": 0, "ea": 0, "eval-all": 0, "--arg": 2,
+		"e": 0, "eval": 0, "ea": 0, "eval-all": 0,
+		"--arg": 2, "--argjson": 2, "--slurpfile": 2, "--rawfile": 2, "-w": 1, "--width": 1,
 		"-o": 1, "--output-format": 1, "-p": 1, "--input-format": 1, "-I": 1, "--indent": 1,
 	}
 	awkOptions = map[string]int{"-v": 1, "--assign": 1, "-F": 1, "--field-separator": 1, "-i": 1}
@@ -131,24 +134,31 @@ func firstOperand(args []string, valueCounts map[string]int) string {
 	return ""
 }
 
-// inlineScriptArg returns the code among the arguments of an interpreter, or
-// "". That is the first argument after a code option that is not an option, or
-// the code option itself if it contains {name} or {namespace}. For a shell:
+// inlineScriptArg returns code with {name} or {namespace} among the arguments of
+// an interpreter, or "". Code is attached to a code option, or is the first
+// argument after it that is not an option. For a shell:
 //
-//	-c 'echo hi'                echo hi
-//	-euo pipefail -c 'echo hi'  echo hi
-//	script.sh -c 'echo hi'      none, because -c belongs to the script
+//	-c 'echo {name}'                echo {name}
+//	-euo pipefail -c 'echo {name}'  echo {name}
+//	script.sh -c 'echo {name}'      none, because -c belongs to the script
 func inlineScriptArg(args []string, options interpreter) string {
 	takesCode := false
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
+		isOption := strings.HasPrefix(arg, "-") || (strings.HasPrefix(arg, "+") && !takesCode)
 		switch {
-		case !strings.HasPrefix(arg, "-"):
-			if takesCode {
+		case !isOption && !takesCode:
+			// This is a script or its first argument, and the rest belongs to it.
+			return ""
+		case !isOption:
+			if hasKeyPlaceholder(arg) {
 				return arg
 			}
 
-			// This is a script, and the remaining arguments belong to it.
+			// More code may follow, as in perl -e CODE -e CODE.
+			takesCode = false
+			continue
+		case arg == "--" && !takesCode:
 			return ""
 		case strings.HasPrefix(arg, "--"):
 			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longCodeOptions, option) {
