@@ -14,6 +14,9 @@ import "github.com/gocampus/hark/internal/encoding/view"
 // changes none of the view's fields calls no handler and triggers no reconcile.
 // See https://github.com/gocampus/hark/blob/main/docs/guide/views.md.
 //
+// Write with a patch. An Update with the content of a view would erase all other
+// fields.
+//
 // A field has the type that it has in K, or a smaller one of the same shape: a
 // struct with fewer fields or with some keys of a map, a string for a named
 // string type, or a value for a pointer. A wrong name or type is an error at
