@@ -43,7 +43,8 @@ import (
 //
 // If you set Options.NewInformer, that function should call
 // clientgo.NewSharedIndexInformer. Any other informer keeps working but does
-// not benefit from Hark, and the cache logs a message about it.
+// not benefit from Hark, and the cache logs a message about it. It also shows
+// your writes later than Hark's informers do, so they can appear out of order.
 func NewCache(config *rest.Config, o cache.Options) (cache.Cache, error) {
 	if err := setDefaults(config, &o); err != nil {
 		return nil, err
