@@ -134,10 +134,10 @@ oldest: ## the tests with the oldest supported dependencies
 recipes: ## follow docs/start/install.md and the tutorial outside the clone
 	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
-cross: ## compile for all supported systems
+cross: ## compile for all supported systems, with the flags of a release
 	@for target in $(TARGETS); do \
 		echo "build $$target"; \
-		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build $(PACKAGES) || exit 1; \
+		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build $(BUILD) $(PACKAGES) || exit 1; \
 	done
 
 vuln: ## known vulnerabilities in the dependencies
