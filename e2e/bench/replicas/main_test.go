@@ -30,8 +30,10 @@ func TestRollOut_countsTheListsOfRealProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if lists.full["pods"] == 0 || lists.small["pods"] == 0 || b.runs == 0 || b.overlaps > 0 {
-		t.Errorf("lists %v, %d runs, %d overlaps; want lists of both sorts, and runs without an overlap", lists, b.runs, b.overlaps)
+	lacksLists := lists.full["pods"] == 0 || lists.small["pods"] == 0
+	if lacksLists || b.runs == 0 || b.overlaps > 0 {
+		t.Errorf("lists %v, %d runs, %d overlaps; want lists of both sorts, and runs without an overlap",
+			lists, b.runs, b.overlaps)
 	}
 }
 
@@ -62,8 +64,9 @@ func TestRuns_showOverlapsAndPauses(t *testing.T) {
 		{"a", at(0), at(2), 1}, {"b", at(1), at(2), 2}, {"a", at(1), at(3), 2},
 		{"a", at(8), at(9), 1},
 	}
-	if overlaps, pause := countOverlaps(runs), longestPause(runs, at(4)); overlaps != 1 ||
-		pause != 5*time.Second {
+	overlaps := countOverlaps(runs)
+	pause := longestPause(runs, at(4))
+	if overlaps != 1 || pause != 5*time.Second {
 		t.Errorf("%d overlaps and a pause of %v; want 1 and 5s", overlaps, pause)
 	}
 }

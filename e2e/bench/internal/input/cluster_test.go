@@ -16,8 +16,9 @@ func TestGenerate_makesMixedPods(t *testing.T) {
 	owners, applications, keys := map[string]int{}, map[string]bool{}, map[string]bool{}
 	for o := range set.generate {
 		pod := o.(*corev1.Pod)
-		if !bytes.Equal(Encode(pod), Encode(again[len(keys)])) || len(pod.ManagedFields) != 2 ||
-			len(pod.Status.ContainerStatuses) == 0 {
+		isReproducible := bytes.Equal(Encode(pod), Encode(again[len(keys)]))
+		isIncomplete := len(pod.ManagedFields) != 2 || len(pod.Status.ContainerStatuses) == 0
+		if !isReproducible || isIncomplete {
 			t.Fatalf("pod %d is repeated, incomplete, or differs between runs: %v", len(keys), pod)
 		}
 		owners[string(pod.OwnerReferences[0].UID)]++
@@ -30,8 +31,9 @@ func TestGenerate_makesMixedPods(t *testing.T) {
 			small++
 		}
 	}
-	if len(keys) != set.Count || len(owners) < set.Count*3/10 || small < len(owners)*85/100 ||
-		len(applications) < set.Count/8 {
+	lacksSmallOwners := len(owners) < set.Count*3/10 || small < len(owners)*85/100
+	lacksApplications := len(applications) < set.Count/8
+	if len(keys) != set.Count || lacksSmallOwners || lacksApplications {
 		t.Errorf("%d pods of %d applications and %d owners, %d of them with at most 3",
 			len(keys), len(applications), len(owners), small)
 	}

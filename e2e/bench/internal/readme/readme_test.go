@@ -21,7 +21,8 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s does not show the rows of e2e/bench/README.md (%v): run `go run ./e2e/bench readme .`", name, err)
+			t.Errorf("%s does not show the rows of e2e/bench/README.md (%v): "+
+				"run `go run ./e2e/bench readme .`", name, err)
 		}
 	}
 }

@@ -80,8 +80,8 @@ func TestFormat_showsValuesInAReadableSize(t *testing.T) {
 
 func TestReplaceFile_replacesOnlyTheTextBetweenTheMarkers(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "perf.md")
-	if err := os.WriteFile(name,
-		[]byte("before\n"+Begin+"\nold\n"+End+"\nafter\n"), 0o600); err != nil {
+	old := "before\n" + Begin + "\nold\n" + End + "\nafter\n"
+	if err := os.WriteFile(name, []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
@@ -90,8 +90,8 @@ func TestReplaceFile_replacesOnlyTheTextBetweenTheMarkers(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(name)
-		if want := "before\n" + Begin + "\nnew\n" + End + "\nafter\n"; err != nil ||
-			string(got) != want {
+		want := "before\n" + Begin + "\nnew\n" + End + "\nafter\n"
+		if err != nil || string(got) != want {
 			t.Errorf("got  %q, %v\nwant %q", got, err, want)
 		}
 	}
@@ -100,8 +100,10 @@ func TestReplaceFile_replacesOnlyTheTextBetweenTheMarkers(t *testing.T) {
 func TestReplaceFile_keepsLinksAndModes(t *testing.T) {
 	dir, others := t.TempDir(), t.TempDir()
 	name, link, old := filepath.Join(dir, "perf.md"), filepath.Join(others, "link.md"), Begin+End
-	if err := errors.Join(os.WriteFile(name, []byte(old), 0o600),
-		os.Symlink(name, link)); err != nil {
+	if err := os.WriteFile(name, []byte(old), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(name, link); err != nil {
 		t.Fatal(err)
 	}
 
@@ -149,8 +151,10 @@ func TestCheckFile_rejectsDocumentsThatCannotBeReplaced(t *testing.T) {
 	if os.Geteuid() == 0 {
 		return // root may write all files
 	}
-	if err := errors.Join(os.WriteFile(name, []byte(Begin+End), 0o600),
-		os.Chmod(name, 0o400)); err != nil {
+	if err := os.WriteFile(name, []byte(Begin+End), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(name, 0o400); err != nil {
 		t.Fatal(err)
 	}
 	if err := CheckFile(name); !errors.Is(err, os.ErrPermission) {
@@ -173,14 +177,13 @@ func TestMergeFile_keepsTheOtherRows(t *testing.T) {
 		return "head\n" + Begin + "\nmachine\n\n" + Table(lines) + End + "\ntail\n"
 	}
 	name := filepath.Join(t.TempDir(), "perf.md")
-	if err := os.WriteFile(name,
-		[]byte(document(Line{Name: "a-b"}, Line{Name: "a"}, Line{Name: "z"})), 0o600); err != nil {
+	old := document(Line{Name: "a-b"}, Line{Name: "a"}, Line{Name: "z"})
+	if err := os.WriteFile(name, []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := MergeFile(name, []Line{
-		{Name: "last"}, {Name: "a", Hark: 2}, {Name: "new"},
-	}); err != nil {
+	merged := []Line{{Name: "last"}, {Name: "a", Hark: 2}, {Name: "new"}}
+	if err := MergeFile(name, merged); err != nil {
 		t.Fatal(err)
 	}
 
