@@ -102,7 +102,8 @@ func tool(t *testing.T) string {
 
 func TestMain(m *testing.M) {
 	var err error
-	if toolDir, err = os.MkdirTemp("", "hark-tool-"); err != nil {
+	toolDir, err = os.MkdirTemp("", "hark-tool-")
+	if err != nil {
 		panic(err)
 	}
 
@@ -283,7 +284,6 @@ func (p *page) click(selector string) {
 	p.do(chromedp.Click(selector))
 }
 
-// press presses a key.
 func (p *page) press(key string) {
 	p.Helper()
 	p.do(chromedp.KeyEvent(key))

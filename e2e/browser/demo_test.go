@@ -79,9 +79,10 @@ func TestDemo_answersQuestions(t *testing.T) {
 	p.says(".halves", "Deployment web changed by")
 	p.says(".halves", "spec.replicas 1 → 3")
 
-	// Is an informer disconnected? No.
+	// Are all informers connected?
 	p.visit("#/informers")
-	p.until("document.querySelectorAll('.informers tbody tr').length === 3 && document.querySelectorAll('.informers .bad, .informers .warn').length === 0")
+	p.until("document.querySelectorAll('.informers tbody tr').length === 3 && " +
+		"document.querySelectorAll('.informers .bad, .informers .warn').length === 0")
 
 	p.visit("#/")
 	if alerts := eval[int](p, "document.querySelectorAll('.alerts li').length"); alerts != 2 {

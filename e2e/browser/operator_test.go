@@ -136,7 +136,8 @@ func (t podTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return t.next.RoundTrip(r)
 	}
 
-	status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","code":403,"reason":"Forbidden","message":"%s is forbidden"}`, resource)
+	status := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","code":403,`+
+		`"reason":"Forbidden","message":"%s is forbidden"}`, resource)
 	header := http.Header{"Content-Type": {"application/json"}}
 	return &http.Response{
 		StatusCode: http.StatusForbidden,
@@ -298,7 +299,7 @@ func (o *operator) reconcileSite(
 		site.Data["checked"] = site.ResourceVersion
 	case "fight":
 		site.Data["color"] = "blue"
-	case "status": // healthy, with one write, which queues the site again
+	case "status": // a healthy site writes once, which queues it again
 		time.Sleep(250 * time.Millisecond)
 		if site.Data["ready"] != "" {
 			return nil

@@ -19,6 +19,13 @@ var views = []struct{ name, hash string }{
 	{"informers", "#/informers"},
 }
 
+// findOverflows is a script that returns the first elements that extend beyond
+// the right edge of the window.
+const findOverflows = `[...document.querySelectorAll('header, header *, main *')]
+	.filter(e => e.getBoundingClientRect().right > innerWidth + 1 &&
+		!e.parentElement.closest('.cut, .chips, pre, .brand') && !e.closest('.hidden'))
+	.map(e => e.outerHTML.slice(0, 100)).slice(0, 3).join('\n')`
+
 // With all data, widths and languages, nothing overflows to the right, and no
 // text from the server becomes markup.
 func TestViews_fitTheWindow(t *testing.T) {
@@ -50,16 +57,14 @@ func TestViews_fitTheWindow(t *testing.T) {
 						s.name, view.name, fmt.Sprint(look.width), look.language, look.theme,
 					}, "-"))
 
-					if wide := eval[string](p, `[...document.querySelectorAll('header, header *, main *')]
-						.filter(e => e.getBoundingClientRect().right > innerWidth + 1 && !e.parentElement.closest('.cut, .chips, pre, .brand') && !e.closest('.hidden'))
-						.map(e => e.outerHTML.slice(0, 100)).slice(0, 3).join('\n')`); wide != "" {
+					if wide := eval[string](p, findOverflows); wide != "" {
 						t.Errorf("%s at %d px, %s:\n%s", view.name, look.width, look.language, wide)
 					}
 				}
 			}
 
-			if eval[bool](p,
-				"'broken' in window || document.querySelector('main img, main script') !== null") {
+			const hasMarkup = "'broken' in window || document.querySelector('main img, main script') !== null"
+			if eval[bool](p, hasMarkup) {
 				t.Error("a text of the server became markup")
 			}
 		})
@@ -73,15 +78,16 @@ func TestOverview_showsAStandbyWithoutLeases(t *testing.T) {
 	p.says(".controller .push", "Standing by")
 }
 
-// The text of a change may be long. It leaves room for the key and the result.
+// Even a long description of a change leaves room for the key and the result.
 func TestOverview_showsEachRunOnOneLine(t *testing.T) {
 	srv := serve(t, trouble())
 	p := open(t, srv.URL, view{})
 	for _, width := range []int64{1300, 1600} {
 		p.look(view{width, 900, "en", "light"})
 		p.visit("#/")
-		if high := eval[string](p,
-			`[...document.querySelectorAll('.runs tbody tr')].filter(row => row.offsetHeight > 40).map(row => row.innerText).join('\n')`); high != "" {
+		const findHighRows = `[...document.querySelectorAll('.runs tbody tr')]
+			.filter(row => row.offsetHeight > 40).map(row => row.innerText).join('\n')`
+		if high := eval[string](p, findHighRows); high != "" {
 			t.Errorf("at %d px:\n%s", width, high)
 		}
 	}
@@ -107,7 +113,8 @@ func TestViews_areAccessible(t *testing.T) {
 
 	check := func(name string) {
 		found := await[string](p, `axe.run(document).then(({ violations }) => violations
-			.flatMap(v => v.nodes.map(n => v.id + ': ' + v.help + '\n  ' + n.html.slice(0, 200) + '\n  ' + n.failureSummary)).join('\n'))`)
+			.flatMap(v => v.nodes.map(n => v.id + ': ' + v.help + '\n  ' +
+				n.html.slice(0, 200) + '\n  ' + n.failureSummary)).join('\n'))`)
 		if found != "" {
 			t.Errorf("%s:\n%s", name, found)
 		}
@@ -190,20 +197,25 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	p.says(".yaml", "app.kubernetes.io/name: checkout")
 
 	for hash, answer := range map[string]string{
-		"#/keys/rollout/shop/checkout-parked":      "ago and not retried any more. It runs again when its object or a related one changes, or when you requeue it.",
-		"#/keys/rollout/shop/checkout-running":     "Being reconciled now, for",
-		"#/keys/rollout/payments/ledger-queued":    "; 12 keys are ahead of it. It is expected to run in about 42s. Class: change · Lane: shop",
-		"#/keys/rollout/shop/limited":              "The next one is due, and waits for the limit of all retries.",
-		"#/keys/rollout/shop/behind":               "Its last 13 tries have failed.",
-		"#/keys/rollout/shop/held":                 "The object is being deleted. No run is due. Its deletion waits for the finalizer example.com/backup.",
-		"#/keys/rollout/shop/owner":                "ago with labels that do not match app=web or app=db.",
-		"#/keys/jobs/-/42":                         "Its last run succeeded",
-		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, because they wait for the informer ingresses.networking.k8s.io.",
-		"#/keys/rollout/shop/checkout-queued":      "It runs in a loop of its own writes and is slowed down: 41 runs a minute; last change: metadata.",
-		"#/keys/rollout/shop/checkout-scheduled":   "Reconciled. Its last run asked for another one, in",
-		"#/keys/rollout/shop/checkout-done":        "Its last run succeeded",
-		"#/keys/rollout/shop/checkout-deleted":     "The object was deleted. The last run was",
-		"#/keys/rollout/shop/checkout-skipped":     "a filter dropped all of its 12 changes.",
+		"#/keys/rollout/shop/checkout-parked": "ago and not retried any more. " +
+			"It runs again when its object or a related one changes, or when you requeue it.",
+		"#/keys/rollout/shop/checkout-running": "Being reconciled now, for",
+		"#/keys/rollout/payments/ledger-queued": "; 12 keys are ahead of it. " +
+			"It is expected to run in about 42s. Class: change · Lane: shop",
+		"#/keys/rollout/shop/limited": "The next one is due, and waits for the limit of all retries.",
+		"#/keys/rollout/shop/behind":  "Its last 13 tries have failed.",
+		"#/keys/rollout/shop/held": "The object is being deleted. No run is due. " +
+			"Its deletion waits for the finalizer example.com/backup.",
+		"#/keys/rollout/shop/owner": "ago with labels that do not match app=web or app=db.",
+		"#/keys/jobs/-/42":          "Its last run succeeded",
+		"#/keys/certificates/shop/checkout-queued": "the workers of certificates have not started, " +
+			"because they wait for the informer ingresses.networking.k8s.io.",
+		"#/keys/rollout/shop/checkout-queued": "It runs in a loop of its own writes and is slowed down: " +
+			"41 runs a minute; last change: metadata.",
+		"#/keys/rollout/shop/checkout-scheduled": "Reconciled. Its last run asked for another one, in",
+		"#/keys/rollout/shop/checkout-done":      "Its last run succeeded",
+		"#/keys/rollout/shop/checkout-deleted":   "The object was deleted. The last run was",
+		"#/keys/rollout/shop/checkout-skipped":   "a filter dropped all of its 12 changes.",
 	} {
 		p.visit(hash)
 		p.says(".answer", answer)
@@ -368,8 +380,9 @@ func TestConnection_isGivenBackByHiddenPages(t *testing.T) {
 	p.says("header", "Live")
 
 	hide := func(hidden bool) {
-		eval[bool](p,
-			fmt.Sprintf("Object.defineProperty(document, 'hidden', { value: %v, configurable: true }).dispatchEvent(new Event('visibilitychange'))", hidden))
+		const setHidden = "Object.defineProperty(document, 'hidden', { value: %v, configurable: true })" +
+			".dispatchEvent(new Event('visibilitychange'))"
+		eval[bool](p, fmt.Sprintf(setHidden, hidden))
 	}
 	streams := func() (n int) {
 		srv.change(func() { n = srv.streams })
@@ -400,7 +413,8 @@ func TestSettings_stay(t *testing.T) {
 
 	p.do(chromedp.Reload())
 	p.says("main", "13 个 key 失败，正在重试")
-	p.until("document.documentElement.lang === 'zh-CN' && getComputedStyle(document.body).backgroundColor === 'rgb(18, 21, 23)'")
+	p.until("document.documentElement.lang === 'zh-CN' && " +
+		"getComputedStyle(document.body).backgroundColor === 'rgb(18, 21, 23)'")
 }
 
 func TestKeyboard(t *testing.T) {
@@ -490,8 +504,10 @@ func TestOverview_saysWhoWorks(t *testing.T) {
 		t.Run(state, func(t *testing.T) {
 			s := calm()
 			c := s.state["controllers"].([]object)[0]
-			c["state"], c["leases"], c["others"], c["keys"] =
-				state, []object{{"lease": "shop/l"}}, []string{"pod-b"}, object{"elsewhere": 1}
+			c["state"] = state
+			c["leases"] = []object{{"lease": "shop/l"}}
+			c["others"] = []string{"pod-b"}
+			c["keys"] = object{"elsewhere": 1}
 			s.state["controllers"] = []object{c}
 			s.keys = []object{{
 				"id": "rollout/shop/x", "kind": "Deployment", "state": "elsewhere", "holder": "pod-b",
@@ -510,8 +526,8 @@ func TestOverview_saysWhoWorks(t *testing.T) {
 				p.visit("#/")
 				p.says("main", want[i])
 				p.picture(state + "-" + language)
-				if text := p.text("main"); strings.Contains(text, "Nothing needs attention") ||
-					strings.Contains(text, "没有需要关注") {
+				text := p.text("main")
+				if strings.Contains(text, "Nothing needs attention") || strings.Contains(text, "没有需要关注") {
 					t.Errorf("the page says that all is well:\n%s", text)
 				}
 

@@ -49,7 +49,7 @@ func record(t *testing.T, c onCall) *recording {
 	a := o.start("a", c.forbidden)
 	if c.forbidden != "" {
 		// A replica that is only partly ready leaves the Lease to others for
-		// some seconds. Wait that long, so that a becomes the leader.
+		// some seconds. Wait that long, so that pod a becomes the leader.
 		time.Sleep(10 * time.Second)
 	}
 	b := o.start("b", c.forbidden)
@@ -96,8 +96,8 @@ func recordPod(p *pod) *recorded {
 		"/api/state", "/api/keys?state=parked,failing,waiting", "/api/keys/" + shownKey,
 		"/api/keys/sites/default/x-1",
 	} {
-		request, response :=
-			httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil), httptest.NewRecorder()
+		request := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil)
+		response := httptest.NewRecorder()
 		p.board.ServeHTTP(response, request)
 		r.documents[request.URL.Path] = response.Body.Bytes()
 	}
@@ -173,11 +173,12 @@ func (s series) scrape(t *testing.T, o *operator, index int) {
 				for _, label := range m.Label {
 					name += fmt.Sprintf(",%s=%q", label.GetName(), label.GetValue())
 				}
-				if s[name+"}"] == nil {
-					s[name+"}"] = slices.Repeat([]string{"stale"}, scrapes)
+				name += "}"
+
+				if s[name] == nil {
+					s[name] = slices.Repeat([]string{"stale"}, scrapes)
 				}
-				s[name+"}"][index] = fmt.Sprintf("%f",
-					m.GetGauge().GetValue()+m.GetCounter().GetValue())
+				s[name][index] = fmt.Sprintf("%f", m.GetGauge().GetValue()+m.GetCounter().GetValue())
 			}
 		}
 	}

@@ -47,7 +47,8 @@ func serve(t *testing.T, s scene) *server {
 	files := http.FileServerFS(os.DirFS("../../internal/dash/page"))
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy",
-			"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'")
+			"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "+
+				"connect-src 'self'; base-uri 'none'; form-action 'none'")
 		w.Header().Set("Cache-Control", "no-store")
 		files.ServeHTTP(w, r)
 	})
@@ -212,13 +213,32 @@ func at(ago float64) string {
 
 const (
 	loopField = `metadata.annotations["web-operator/checked-at"]`
-	refused   = `Internal error occurred: failed calling webhook "validate.policy.example.com": Post "https://policy.platform.svc:443/validate": dial tcp 10.96.14.3:443: connect: connection refused`
+	refused   = `Internal error occurred: failed calling webhook "validate.policy.example.com": ` +
+		`Post "https://policy.platform.svc:443/validate": ` +
+		`dial tcp 10.96.14.3:443: connect: connection refused`
 	plain     = `media/orders needs the ConfigMap "payment-gateway-settings", which does not exist`
 	invalid   = `Deployment.apps "ledger" is invalid: spec.template.spec.containers[0].image: Required value`
-	forbidden = `ingresses.networking.k8s.io is forbidden: User "system:serviceaccount:platform:web-operator" cannot list resource "ingresses" in API group "networking.k8s.io" at the cluster scope`
+	forbidden = `ingresses.networking.k8s.io is forbidden: ` +
+		`User "system:serviceaccount:platform:web-operator" cannot list resource ` +
+		`"ingresses" in API group "networking.k8s.io" at the cluster scope`
 )
 
-// trouble returns a program with one problem of each kind.
+const checkoutYAML = `apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: checkout
+  labels:
+    app.kubernetes.io/name: checkout
+spec:
+  replicas: 3
+  template:
+    spec:
+      containers:
+      - name: app
+        args: ["--listen", "http://0.0.0.0:80"]
+`
+
+// trouble returns a program with several kinds of problems at once.
 func trouble() scene {
 	flags := object{
 		"type": "watch", "kind": "ConfigMap", "name": "checkout-config", "by": "kubectl-edit",
@@ -284,9 +304,8 @@ func trouble() scene {
 	var keys []object
 	add := func(n int, controller, kind, state string, more object) {
 		for i := range n {
-			namespace, name :=
-				[]string{"shop", "payments", "media"}[i%3],
-				[]string{"checkout", "ledger", "orders", "search-api", "frontend"}[i%5]
+			namespace := []string{"shop", "payments", "media"}[i%3]
+			name := []string{"checkout", "ledger", "orders", "search-api", "frontend"}[i%5]
 			if i >= 15 {
 				name += "-" + strconv.Itoa(i)
 			}
@@ -432,7 +451,7 @@ func trouble() scene {
 			},
 			"object": object{
 				"resourceVersion": "88214398",
-				"yaml":            "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: checkout\n  labels:\n    app.kubernetes.io/name: checkout\nspec:\n  replicas: 3\n  template:\n    spec:\n      containers:\n      - name: app\n        args: [\"--listen\", \"http://0.0.0.0:80\"]\n",
+				"yaml":            checkoutYAML,
 			},
 		},
 		informers: informers,
@@ -531,7 +550,7 @@ func hostile() scene {
 }
 
 // crowd returns a program with 100,000 keys in 1,000 namespaces, 40 informers
-// and 12 controllers. It has one of each alert that trouble lacks.
+// and 12 controllers. It also has some alerts that trouble lacks.
 func crowd() scene {
 	s := trouble()
 	s.keys = s.keys[:16]
@@ -561,10 +580,14 @@ func crowd() scene {
 			},
 		})
 	}
-	s.informers, s.state["informers"], s.state["controllers"] = informers, informers, controllers
+	s.informers = informers
+	s.state["informers"] = informers
+	s.state["controllers"] = controllers
 
-	controllers[4]["state"], controllers[4]["perSecond"], controllers[4]["oldestQueued"] =
-		"behind", object{"queued": 6.1, "runs": 3.4}, at(95)
+	behind := controllers[4]
+	behind["state"] = "behind"
+	behind["perSecond"] = object{"queued": 6.1, "runs": 3.4}
+	behind["oldestQueued"] = at(95)
 	s.state["attention"] = append(s.state["attention"].([]object),
 		object{"code": "behind", "controllers": []string{"more-1"}, "keys": 310, "since": at(95)},
 		object{

@@ -30,11 +30,11 @@ type onCall struct {
 	leader, standby told
 	// keyPage has texts on the leader's page of the key default/x-0.
 	keyPage []string
-	// firing has the rules of alerts.yaml that fire within half an hour.
+	// firing has the rules of alerts.yaml that fire during the scrapes.
 	firing []string
 	// firingAfter has the rules that are firing at some times after plant began.
 	firingAfter map[time.Duration][]string
-	// exit is in the error with which a ends in that time, or "" if it keeps
+	// exit is a part of the error with which pod a exits, or "" if it keeps
 	// running.
 	exit string
 
@@ -82,8 +82,8 @@ func hundred(trouble string) func(*operator, *pod, *pod) {
 	return func(o *operator, _, _ *pod) { o.sites("default/x", 100, trouble) }
 }
 
-// failWatches makes all requests for a resource fail, also those that are under
-// way. "" stands for all resources.
+// failWatches injects a fault, and closes the open watches so that they meet it
+// too. A minute later it creates a site.
 func failWatches(f harktest.Fault) func(*operator, *pod, *pod) {
 	return func(o *operator, _, _ *pod) {
 		o.server.Inject(f)
@@ -640,13 +640,16 @@ func TestOnCall_isToldTheTruth(t *testing.T) {
 // the two reasons in turn.
 func TestAlerts_fireWhileTheReasonForNoLeaderAlternates(t *testing.T) {
 	const labels = `job="operator",instance="a",name="operator"`
+	const (
+		status        = `leader_election_master_status{` + labels + `}`
+		notSynced     = `hark_lease_status_reason{reason="NotSynced",` + labels + `}`
+		requestFailed = `hark_lease_status_reason{reason="RequestFailed",` + labels + `}`
+	)
+
 	series{
-		`leader_election_master_status{` + labels +
-			`}`: slices.Repeat([]string{"0"}, scrapes),
-		`hark_lease_status_reason{reason="NotSynced",` + labels +
-			`}`: slices.Repeat([]string{"1", "stale"}, scrapes/2),
-		`hark_lease_status_reason{reason="RequestFailed",` + labels +
-			`}`: slices.Repeat([]string{"stale", "1"}, scrapes/2),
+		status:        slices.Repeat([]string{"0"}, scrapes),
+		notSynced:     slices.Repeat([]string{"1", "stale"}, scrapes/2),
+		requestFailed: slices.Repeat([]string{"stale", "1"}, scrapes/2),
 	}.check(t, []string{"NobodyWorks"})
 }
 
@@ -692,8 +695,8 @@ func (r *recorded) check(t *testing.T, want told, keyPage []string) {
 	p.until("document.querySelector('.controller, .informer')")
 	overview := p.text("main")
 	expect(t, "the overview", overview, want.page)
-	if alerts := eval[int](p,
-		"document.querySelectorAll('.alerts li').length"); alerts != want.alerts {
+	alerts := eval[int](p, "document.querySelectorAll('.alerts li').length")
+	if alerts != want.alerts {
 		t.Errorf("the overview has %d alerts; want %d:\n%s", alerts, want.alerts, overview)
 	}
 	if !slices.Contains(want.page, allClear) && strings.Contains(overview, allClear) {
@@ -718,8 +721,8 @@ func expect(t *testing.T, what, text string, parts []string) {
 	t.Helper()
 	joined := strings.Join(strings.Fields(text), " ")
 	for _, part := range parts {
-		if wanted, isForbidden := strings.CutPrefix(part, "!"); strings.Contains(joined,
-			wanted) == isForbidden {
+		wanted, isForbidden := strings.CutPrefix(part, "!")
+		if strings.Contains(joined, wanted) == isForbidden {
 			t.Errorf("%s does not meet %q:\n%.3000s", what, part, text)
 		}
 	}

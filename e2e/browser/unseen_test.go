@@ -70,7 +70,8 @@ func unseenTroubles() map[string]onCall {
 // outage is how long silenceWatches and writeBadTimer last.
 const outage = 5 * time.Minute
 
-// silenceWatches spares the Lease, because the leader would exit without it.
+// silenceWatches leaves requests for ConfigMaps unanswered. It spares the
+// Lease, because the leader would exit without it.
 func silenceWatches(o *operator, _, _ *pod) {
 	o.sites("default/x", 1, "")
 	time.Sleep(time.Second)

@@ -73,8 +73,7 @@ func (o *operator) newWrappedManager(
 
 		return ctrl.Result{}, o.reconcileSite(ctx, api, &site, func(k hark.Key) error {
 			if k.Name == "" {
-				return mgr.GetClient().
-					List(ctx, &corev1.SecretList{}, client.InNamespace(k.Namespace))
+				return mgr.GetClient().List(ctx, &corev1.SecretList{}, client.InNamespace(k.Namespace))
 			}
 			return mgr.GetClient().Get(ctx, client.ObjectKey(k), &corev1.Secret{})
 		})
