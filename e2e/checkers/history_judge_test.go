@@ -193,12 +193,11 @@ func (h *historyChecker) judgeReads() {
 		subject := readerAndID{r.reader, r.id}
 		ownWrite := ownWrites[r.id].at(r.start)
 		earlierRead := earlierReads[subject].at(r.start)
+		oldest := max(ownWrite.version, earlierRead.version)
 
 		// If no state matches, the lower bounds are dropped one by one to find out
 		// which rule the read has broken.
-		if version, ok := r.oldestMatch(
-			states, max(ownWrite.version, earlierRead.version), newest,
-		); ok {
+		if version, ok := r.oldestMatch(states, oldest, newest); ok {
 			earlierReads[subject] = earlierReads[subject].with(bound{r.end, version, "a read"})
 		} else if _, ok := r.oldestMatch(states, ownWrite.version, newest); ok {
 			h.violate(ruleNeverBack, "%s", r.explain(states, earlierRead))

@@ -33,7 +33,7 @@ type phase int
 const (
 	living      phase = iota
 	terminating       // a finalizer or a grace period keeps the object
-	released          // nothing keeps it, so the request that has this result also removes it
+	released          // nothing keeps the object, so the same request removes it
 	gone              // only in the history
 )
 

@@ -142,7 +142,7 @@ func (s *shardsChecker) findOutdatedKeys() []string {
 
 // judgeJournal checks, after all processes have ended, that
 //
-//   - no cache has taken an object of a shard or namespace that has moved for absent;
+//   - no cache has reported an object as absent because its shard or namespace moved;
 //   - the reconciles of a key have not overlapped, and have created no child twice;
 //   - each deleted object has had its clean-up, and no living one.
 func (s *shardsChecker) judgeJournal() {
@@ -165,7 +165,7 @@ func (s *shardsChecker) judgeJournal() {
 }
 
 // mayHaveOutlivedLease reports whether the process was paused in a reconcile
-// for so long that G15 promises nothing.
+// for so long that guarantee G15 no longer rules out an overlap.
 func (s *shardsChecker) mayHaveOutlivedLease(r *reconcile) bool {
 	const grace = 5 * time.Second // LeaseDuration minus RenewDeadline
 	return slices.ContainsFunc(s.processes[r.process].pauses, func(pause interval) bool {

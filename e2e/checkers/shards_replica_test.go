@@ -245,8 +245,8 @@ func (r *replica) ensureChild(
 	}
 
 	child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "child-", Labels: labels}}
-	if _, err := r.api.typed.CoreV1().Secrets(parent.Namespace).
-		Create(ctx, child, metav1.CreateOptions{}); err != nil {
+	_, err = r.api.typed.CoreV1().Secrets(parent.Namespace).Create(ctx, child, metav1.CreateOptions{})
+	if err != nil {
 		return err
 	}
 	r.record(entry{Type: createdChild, Key: keyOf(parent), Text: value})

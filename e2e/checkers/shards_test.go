@@ -137,8 +137,8 @@ func (s *shardsChecker) change(r *random) {
 		_ = s.admin.patch(ctx, configMaps, temporaryKey,
 			withLabels(tree{"selected": pick(r, "true", "false")}))
 	default:
-		if object, err := s.admin.objects(configMaps, namespace).
-			Get(ctx, temporaryKey.Name, metav1.GetOptions{}); err == nil {
+		object, err := s.admin.objects(configMaps, namespace).Get(ctx, temporaryKey.Name, metav1.GetOptions{})
+		if err == nil {
 			s.deletions.deleteObject(ctx, s.admin, configMaps, object)
 		}
 	}

@@ -145,9 +145,8 @@ func hasGroupAnnotation(w *widget, o metav1.Object) bool {
 }
 
 func getTarget[T any](ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
-	return inputsOf(getAsList(
-		hark.Get[T](ctx, c, hark.Key{Namespace: w.Namespace, Name: w.Spec.Target}),
-	))
+	key := hark.Key{Namespace: w.Namespace, Name: w.Spec.Target}
+	return inputsOf(getAsList(hark.Get[T](ctx, c, key)))
 }
 
 func listByLabel[T any](ctx context.Context, c *hark.Cache, w *widget) ([]input, error) {
