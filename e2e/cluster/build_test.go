@@ -203,8 +203,8 @@ func TestBuild_showsTheOutputOfAFailedGoCommand(t *testing.T) {
 		!strings.Contains(output.String(), "syntax error") {
 		t.Errorf("got %v after %q", err, &output)
 	}
-	if diff := cmp.Diff([]string{"lock"},
-		namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
+	left := namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))
+	if diff := cmp.Diff([]string{"lock"}, left); diff != "" {
 		t.Errorf("files after a failure (-want +got):\n%s", diff)
 	}
 }
@@ -271,8 +271,8 @@ func TestBuild_interruptsTheGoCommandWhenItsContextEnds(t *testing.T) {
 	if diff := cmp.Diff(want, g.calls(t)); diff != "" {
 		t.Errorf("what the go command saw (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"lock"},
-		namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))); diff != "" {
+	left := namesIn(t, filepath.Join(o.CacheDir, localCacheKey()))
+	if diff := cmp.Diff([]string{"lock"}, left); diff != "" {
 		t.Errorf("files after an interrupt (-want +got):\n%s", diff)
 	}
 }

@@ -100,8 +100,8 @@ func deploymentIsRolledOut(t *testing.T, _ *Cluster, client *kubernetes.Clientse
 			Watch(ctx, metav1.ListOptions{LabelSelector: "app=web"})
 	})
 
-	if _, err := deployments.Create(t.Context(), newDeployment("web", replicas),
-		metav1.CreateOptions{}); err != nil {
+	web := newDeployment("web", replicas)
+	if _, err := deployments.Create(t.Context(), web, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	running := map[string]bool{}
@@ -135,8 +135,8 @@ func namespaceIsDeleted(t *testing.T, _ *Cluster, client *kubernetes.Clientset) 
 		t.Fatal(err)
 	}
 	inside := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "inside"}}
-	if _, err := client.CoreV1().ConfigMaps("short").
-		Create(t.Context(), inside, metav1.CreateOptions{}); err != nil {
+	_, err := client.CoreV1().ConfigMaps("short").Create(t.Context(), inside, metav1.CreateOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -161,8 +161,8 @@ func userHasGrantedRights(t *testing.T, c *Cluster, client *kubernetes.Clientset
 		},
 	} {
 		user := clientFor(t, who.config)
-		if _, err := user.CoreV1().Pods("default").
-			List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
+		pods := user.CoreV1().Pods("default")
+		if _, err := pods.List(t.Context(), metav1.ListOptions{}); !apierrors.IsForbidden(err) {
 			t.Errorf("%s without rights: got %v; want forbidden", who.subject.Name, err)
 		}
 		if _, err := user.Discovery().ServerVersion(); err != nil {
@@ -171,12 +171,12 @@ func userHasGrantedRights(t *testing.T, c *Cluster, client *kubernetes.Clientset
 
 		grantView(t, client, who.subject)
 		eventually(t, func() error {
-			_, err := user.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
+			_, err := pods.List(t.Context(), metav1.ListOptions{})
 			return err
 		})
 
-		if _, err := user.CoreV1().Pods("default").
-			Create(t.Context(), newPod("x"), metav1.CreateOptions{}); !apierrors.IsForbidden(err) {
+		_, err := pods.Create(t.Context(), newPod("x"), metav1.CreateOptions{})
+		if !apierrors.IsForbidden(err) {
 			t.Errorf("%s creates a pod: got %v; want forbidden", who.subject.Name, err)
 		}
 	}
@@ -189,8 +189,8 @@ func grantView(t *testing.T, client *kubernetes.Clientset, subject rbacv1.Subjec
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "view"},
 		Subjects:   []rbacv1.Subject{subject},
 	}
-	if _, err := client.RbacV1().ClusterRoleBindings().
-		Create(t.Context(), binding, metav1.CreateOptions{}); err != nil {
+	_, err := client.RbacV1().ClusterRoleBindings().Create(t.Context(), binding, metav1.CreateOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -200,8 +200,8 @@ func kubeconfigLeadsToTheServer(t *testing.T, c *Cluster, _ *kubernetes.Clientse
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := clientFor(t, config).CoreV1().Secrets("kube-system").
-		List(t.Context(), metav1.ListOptions{}); err != nil {
+	secrets := clientFor(t, config).CoreV1().Secrets("kube-system")
+	if _, err := secrets.List(t.Context(), metav1.ListOptions{}); err != nil {
 		t.Errorf("the administrator: %v", err)
 	}
 }
@@ -211,8 +211,8 @@ func serverHasPinnedVersion(t *testing.T, _ *Cluster, client *kubernetes.Clients
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := BuiltVersions().Kubernetes; got.GitVersion != want ||
-		got.Major+"."+got.Minor != "1.37" {
+	want := BuiltVersions().Kubernetes
+	if got.GitVersion != want || got.Major+"."+got.Minor != "1.37" {
 		t.Errorf("got %s (%s.%s); want %s (1.37)", got.GitVersion, got.Major, got.Minor, want)
 	}
 }
@@ -259,9 +259,8 @@ func TestCluster_expiresOldWatchesAfterARestart(t *testing.T) {
 	maps := clientFor(t, c.Config()).CoreV1().ConfigMaps("default")
 	create := func(name string) {
 		t.Helper()
-		if _, err := maps.Create(t.Context(),
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}},
-			metav1.CreateOptions{}); err != nil {
+		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		if _, err := maps.Create(t.Context(), m, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -286,7 +285,8 @@ func TestCluster_expiresOldWatchesAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Stop()
-	if event := <-w.ResultChan(); !apierrors.IsResourceExpired(apierrors.FromObject(event.Object)) {
+	event := <-w.ResultChan()
+	if !apierrors.IsResourceExpired(apierrors.FromObject(event.Object)) {
 		t.Errorf("a watch from before the restart: got %v; want expired", event)
 	}
 }

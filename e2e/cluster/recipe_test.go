@@ -75,9 +75,10 @@ func TestRecipe_pinsWhatItRequires(t *testing.T) {
 	for _, b := range allBinaries {
 		sums := string(mustRead(recipes, path.Join("recipe", b.recipe, "go.sum.txt")))
 		mod := string(mustRead(recipes, path.Join("recipe", b.recipe, "go.mod.txt")))
-		for _, required := range regexp.MustCompile(`(?m)^(?:require)?\s+(\S+ v\S+)`).
-			FindAllStringSubmatch(mod, -1) {
-			replaced := regexp.MustCompile(`(?m)^(?:replace |\t)` + regexp.QuoteMeta(strings.Fields(required[1])[0]) + ` => (\S+ v\S+)$`)
+		requirement := regexp.MustCompile(`(?m)^(?:require)?\s+(\S+ v\S+)`)
+		for _, required := range requirement.FindAllStringSubmatch(mod, -1) {
+			module := regexp.QuoteMeta(strings.Fields(required[1])[0])
+			replaced := regexp.MustCompile(`(?m)^(?:replace |\t)` + module + ` => (\S+ v\S+)$`)
 			pinned := required[1]
 			if r := replaced.FindStringSubmatch(mod); r != nil {
 				pinned = r[1]
