@@ -91,7 +91,8 @@ func (c *comparison) run(t *testing.T, topic string, s scenario) {
 		wantLines, gotLines = d.removeIgnoredLines(wantLines), d.removeIgnoredLines(gotLines)
 	}
 	if diff := diffLines(wantLines, gotLines); diff != "" {
-		t.Errorf("the responses differ (- real server, + harktest; the number is the step's line in the scenario file):\n%s", diff)
+		t.Errorf("the responses differ (- real server, + harktest; "+
+			"the number is the step's line in the scenario file):\n%s", diff)
 	}
 }
 

@@ -53,8 +53,8 @@ note end
 
 const fleetObjects = 20
 
-// leaseFlags make a crashed process be replaced sooner than by default. Its
-// programs still have five seconds to end.
+// leaseFlags shorten the failover after a crash. They still leave running
+// programs five seconds to end.
 var leaseFlags = []string{
 	"--leader-elect-lease-duration=10s", "--leader-elect-renew-deadline=5s",
 	"--leader-elect-retry-period=1600ms",
@@ -171,7 +171,7 @@ func (f *fleet) start(m *member, cmd *exec.Cmd) {
 	rig.Must(f.t, cmd.Start())
 }
 
-// signal sends a signal and logs it.
+// signal sends a signal, and records it for report.
 func (f *fleet) signal(m *member, s syscall.Signal, what string) {
 	f.t.Helper()
 	rig.Must(f.t, m.cmd.Process.Signal(s))
@@ -269,8 +269,14 @@ func (f *fleet) kill(m *member) {
 // the Lease. It may not, if the server does not respond for some seconds.
 func (f *fleet) terminate(m *member) (released bool) {
 	f.t.Helper()
-	for info, err := m.logs.Stat(); err == nil && info.Size() == m.said; info, err = m.logs.Stat() {
-		wait(f.t.Context(), 10*time.Millisecond) // it handles signals only after its first output
+
+	// The process handles signals only after its first output.
+	for {
+		info, err := m.logs.Stat()
+		if err != nil || info.Size() != m.said {
+			break
+		}
+		wait(f.t.Context(), 10*time.Millisecond)
 	}
 
 	f.signal(m, syscall.SIGTERM, "TERM")
@@ -364,8 +370,9 @@ func (f *fleet) report() {
 
 		cause, nearest := "other", 5*time.Second
 		for _, s := range f.signals {
-			if distance := s.at.Sub(before.at).Abs(); s.member == before.member &&
-				s.what != "CONT" && distance < nearest {
+			distance := s.at.Sub(before.at).Abs()
+			isCandidate := s.member == before.member && s.what != "CONT"
+			if isCandidate && distance < nearest {
 				cause, nearest = s.what, distance
 			}
 		}

@@ -52,7 +52,8 @@ func startExample(t *testing.T) jobs {
 	hark, j := buildHark(t), startJobs(t)
 	j.hark = hark
 	j.kubectl("create namespace ops")
-	j.kubectl("label namespace ops pod-security.kubernetes.io/enforce=restricted pod-security.kubernetes.io/warn=restricted")
+	j.kubectl("label namespace ops pod-security.kubernetes.io/enforce=restricted " +
+		"pod-security.kubernetes.io/warn=restricted")
 	return j
 }
 
@@ -65,8 +66,8 @@ func (j jobs) readExample(name string) string {
 // install applies the manifest that the comment of a script describes, with
 // short Leases. It returns a function that starts one of the manifest's pods.
 func (j jobs) install(script string, replacements ...string) (start func() *jobPod) {
-	command := regexp.MustCompile(`# hark (manifest .*)`).
-		FindStringSubmatch(strings.ReplaceAll(j.readExample(script), "\\\n#", ""))[1]
+	joinedLines := strings.ReplaceAll(j.readExample(script), "\\\n#", "")
+	command := regexp.MustCompile(`# hark (manifest .*)`).FindStringSubmatch(joinedLines)[1]
 	args := slices.Insert(strings.Fields(strings.NewReplacer(replacements...).Replace(command)), 1,
 		"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s",
 		"--leader-elect-retry-period=200ms")
@@ -121,13 +122,18 @@ func (j jobs) podsOf(name string) (start func() *jobPod) {
 		rig.Must(j.T, err)
 		defer log.Close()
 		run := exec.Command(j.hark, args...)
-		run.Dir, run.Env, run.Stdout, run.Stderr =
-			dir, append(slices.Clone(env), "POD_NAME="+p.name), log, log
+		run.Dir = dir
+		run.Env = append(slices.Clone(env), "POD_NAME="+p.name)
+		run.Stdout = log
+		run.Stderr = log
 		rig.Must(j.T, run.Start())
 
 		var once sync.Once
 		p.end = func(signal syscall.Signal) {
-			once.Do(func() { _, _ = run.Process.Signal(signal), run.Wait() })
+			once.Do(func() {
+				_ = run.Process.Signal(signal)
+				_ = run.Wait()
+			})
 		}
 		j.Cleanup(func() {
 			p.end(syscall.SIGKILL)
@@ -176,8 +182,8 @@ func (j jobs) kubeconfigOf(account string) string {
 // imagePath returns a directory with the packages of examples/Dockerfile, and
 // those programs of BusyBox that the scripts call.
 func (j jobs) imagePath() string {
-	packages := regexp.MustCompile(`apk add --no-cache (.*)`).
-		FindStringSubmatch(j.readExample("Dockerfile"))[1]
+	dockerfile := j.readExample("Dockerfile")
+	packages := regexp.MustCompile(`apk add --no-cache (.*)`).FindStringSubmatch(dockerfile)[1]
 	dir := j.TempDir()
 	for program := range strings.FieldsSeq(packages + " cat mktemp rm sha256sum") {
 		path, err := exec.LookPath(program)
@@ -239,7 +245,12 @@ func (j jobs) wantOutput(args, want string) {
 func (j jobs) wantConflict(flags, script string, change func()) {
 	j.Helper()
 	dir := j.TempDir()
-	paused := fmt.Sprintf("#!/bin/sh\ntouch %[1]s/paused\nuntil [ -e %[1]s/changed ]; do sleep 0.05; done\nexec ./%s\n", dir, script)
+	const pausedScript = `#!/bin/sh
+touch %[1]s/paused
+until [ -e %[1]s/changed ]; do sleep 0.05; done
+exec ./%s
+`
+	paused := fmt.Sprintf(pausedScript, dir, script)
 	rig.Must(j.T, os.WriteFile(dir+"/script", []byte(paused), 0o700))
 
 	output := make(chan string, 1)
@@ -248,8 +259,8 @@ func (j jobs) wantConflict(flags, script string, change func()) {
 
 	change()
 	rig.Must(j.T, os.WriteFile(dir+"/changed", nil, 0o600))
-	if out := <-output; !strings.Contains(out, "(Conflict)") &&
-		!strings.Contains(out, "(AlreadyExists)") {
+	out := <-output
+	if !strings.Contains(out, "(Conflict)") && !strings.Contains(out, "(AlreadyExists)") {
 		j.Errorf("hark run %s: no conflict in\n%s", flags, out)
 	}
 }

@@ -32,8 +32,9 @@ func TestOperator_worksWithOnlyItsRoles(t *testing.T) {
 		rig.Must(t, run.Start())
 		defer func() {
 			_ = run.Process.Signal(os.Interrupt)
-			if err := run.Wait(); err != nil || t.Failed() ||
-				strings.Contains(log.String(), "forbidden: User") {
+			err := run.Wait()
+			wasForbidden := strings.Contains(log.String(), "forbidden: User")
+			if err != nil || t.Failed() || wasForbidden {
 				t.Errorf("the operator ended with %v:\n%s", err, &log)
 			}
 		}()

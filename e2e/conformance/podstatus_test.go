@@ -100,8 +100,9 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 		}
 
 		if c.Deleted {
-			if _, err := pods.Patch(ctx, c.Name, types.MergePatchType,
-				[]byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{}); err != nil {
+			patch := []byte(`{"metadata":{"finalizers":null}}`)
+			_, err := pods.Patch(ctx, c.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+			if err != nil {
 				t.Errorf("%s: %v", c.Name, err)
 			}
 		}

@@ -114,9 +114,8 @@ func (s *sequence) compare(r resource, w write) {
 	if before[0].managedFields == after[0].managedFields &&
 		before[1].managedFields == after[1].managedFields {
 		for i := range lines {
-			lines[i] = append(lines[i],
-				fmt.Sprint("new resourceVersion: ",
-					before[i].resourceVersion != after[i].resourceVersion))
+			isNew := before[i].resourceVersion != after[i].resourceVersion
+			lines[i] = append(lines[i], fmt.Sprint("new resourceVersion: ", isNew))
 		}
 	}
 

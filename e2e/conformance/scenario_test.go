@@ -32,8 +32,8 @@ func TestParseScenarios_readsEachStep(t *testing.T) {
 		}},
 		{name: "two", steps: []step{{verb: "CLOSE", target: "w", line: 12}}},
 	}
-	if diff := cmp.Diff(got, want,
-		cmp.AllowUnexported(scenario{}, step{}, variableBinding{})); diff != "" {
+	unexported := cmp.AllowUnexported(scenario{}, step{}, variableBinding{})
+	if diff := cmp.Diff(got, want, unexported); diff != "" {
 		t.Errorf("parseScenarios (-got +want):\n%s", diff)
 	}
 }
@@ -104,22 +104,31 @@ func TestNormalizer_replacesVersionsByTheirRank(t *testing.T) {
 
 func TestTranscript_replacesVaryingValues(t *testing.T) {
 	const a, b = "11111111-1111-1111-1111-111111111111", "22222222-2222-2222-2222-222222222222"
-	for body, want := range map[string]string{
-		`["` + b + `","` + a + `","` + b + `"]`:                           `/0 = "uid-1"|/1 = "uid-2"|/2 = "uid-1"`,
-		`{"t":"2026-11-29T16:01:02Z"}`:                                    `/t = "TIME"`,
-		`{"n":"the object c1f/a"}`:                                        `/n = "the object ID/a"`,
-		`{"generateName":"a-","name":"a-x7k2p"}`:                          `/generateName = "a-"|/name = "a-RANDOM"`,
-		`{"generateName":"a-","name":"fixed"}`:                            `/generateName = "a-"|/name = "fixed"`,
-		`{"continue":"eyJ2Ijoi"}`:                                         `/continue = "TOKEN"`,
-		`{"message":"too old resource version: 5 (17)"}`:                  `/message = "too old resource version: VERSION (VERSION)"`,
-		`{"cells":["a","17d3h","5"]}`:                                     `/cells/0 = "a"|/cells/1 = "AGE"|/cells/2 = "5"`,
-		`{"managedFields":[{"manager":"b"},{"manager":"a","time":null}]}`: `/managedFields/0/manager = "a"|/managedFields/0/time = null|/managedFields/1/manager = "b"`,
-		`{"resources":[{"name":"pods"},{"name":"nodes"}]}`:                `/resources/pods/name = "pods"|/resources/nodes/name = "nodes"`,
-		`{"x":[],"y":{}}`:                                                 `/x = []|/y = {}`,
-		"NAME   AGE\na      3m2s\n":                                       "NAME  AGE|a  AGE",
+	for _, c := range []struct{ body, want string }{
+		{`["` + b + `","` + a + `","` + b + `"]`, `/0 = "uid-1"|/1 = "uid-2"|/2 = "uid-1"`},
+		{`{"t":"2026-11-29T16:01:02Z"}`, `/t = "TIME"`},
+		{`{"n":"the object c1f/a"}`, `/n = "the object ID/a"`},
+		{`{"generateName":"a-","name":"a-x7k2p"}`, `/generateName = "a-"|/name = "a-RANDOM"`},
+		{`{"generateName":"a-","name":"fixed"}`, `/generateName = "a-"|/name = "fixed"`},
+		{`{"continue":"eyJ2Ijoi"}`, `/continue = "TOKEN"`},
+		{
+			`{"message":"too old resource version: 5 (17)"}`,
+			`/message = "too old resource version: VERSION (VERSION)"`,
+		},
+		{`{"cells":["a","17d3h","5"]}`, `/cells/0 = "a"|/cells/1 = "AGE"|/cells/2 = "5"`},
+		{
+			`{"managedFields":[{"manager":"b"},{"manager":"a","time":null}]}`,
+			`/managedFields/0/manager = "a"|/managedFields/0/time = null|/managedFields/1/manager = "b"`,
+		},
+		{
+			`{"resources":[{"name":"pods"},{"name":"nodes"}]}`,
+			`/resources/pods/name = "pods"|/resources/nodes/name = "nodes"`,
+		},
+		{`{"x":[],"y":{}}`, `/x = []|/y = {}`},
+		{"NAME   AGE\na      3m2s\n", "NAME  AGE|a  AGE"},
 	} {
-		if got := strings.Join(normalized(body), "|"); got != want {
-			t.Errorf("%s:\ngot  %s\nwant %s", body, got, want)
+		if got := strings.Join(normalized(c.body), "|"); got != c.want {
+			t.Errorf("%s:\ngot  %s\nwant %s", c.body, got, c.want)
 		}
 	}
 }

@@ -149,17 +149,19 @@ func TestScope_followsLabelsOnARealServer(t *testing.T) {
 			s.allow(user, "configmaps", late)
 			await(late)
 			status := opaque.Unwrap(controller).Status().Informers[0]
-			if len(status.Watches) != wantWatches ||
-				user == "wide" && status.Reflector.Counts.Relists > 0 {
+			hasNeedlessRelists := user == "wide" && status.Reflector.Counts.Relists > 0
+			if len(status.Watches) != wantWatches || hasNeedlessRelists {
 				t.Errorf("%d watches and %d relists; want %d and none",
 					len(status.Watches), status.Reflector.Counts.Relists, wantWatches)
 			}
 
 			s.label(late, "nobody")
-			for start := time.Now(); opaque.Unwrap(controller).Status().Informers[0].Objects != many; time.Sleep(5 * time.Millisecond) {
+			start := time.Now()
+			for opaque.Unwrap(controller).Status().Informers[0].Objects != many {
 				if time.Since(start) > time.Minute {
 					t.Fatal("the object of the namespace stays")
 				}
+				time.Sleep(5 * time.Millisecond)
 			}
 
 			s.label(late, user)

@@ -31,9 +31,10 @@ const copyFlags = "--related all=secret/pull:n=ops --related namespace=secret/pu
 
 // createOptedIn creates namespaces that ask for a copy.
 func (j jobs) createOptedIn(names ...string) {
+	const namespace = `{"apiVersion":"v1","kind":"Namespace",` +
+		`"metadata":{"name":%q,"labels":{"example.com/pull-secret":"true"}}}`
 	for _, name := range names {
-		j.output(fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q,"labels":{"example.com/pull-secret":"true"}}}`, name),
-			"kubectl", "create", "-f", "-")
+		j.output(fmt.Sprintf(namespace, name), "kubectl", "create", "-f", "-")
 	}
 }
 
@@ -140,7 +141,9 @@ func TestRestartOnChange_restartsOnlyForChangedData(t *testing.T) {
 	state := func() (sums, restart string) {
 		var web appsv1.Deployment
 		j.get("deployment web", &web)
-		return web.Annotations["example.com/config-checksums"], web.Spec.Template.Annotations["example.com/restarted-after-version"]
+		sums = web.Annotations["example.com/config-checksums"]
+		restart = web.Spec.Template.Annotations["example.com/restarted-after-version"]
+		return sums, restart
 	}
 
 	// step makes a change, and waits for the new checksums.
@@ -168,7 +171,8 @@ func TestRestartOnChange_restartsOnlyForChangedData(t *testing.T) {
 	step(false, func() {
 		setValue("web", "two")
 		j.kubectl("label configmap settings a=b")
-		j.kubectl(`patch deployment web -p {"spec":{"template":{"spec":{"volumes":[{"name":"v","configMap":{"name":"extra","optional":true}}]}}}}`)
+		const volume = `{"name":"v","configMap":{"name":"extra","optional":true}}`
+		j.kubectl(`patch deployment web -p {"spec":{"template":{"spec":{"volumes":[` + volume + `]}}}}`)
 	})
 	step(true, func() { j.kubectl("create configmap extra --from-literal V=one") })
 
@@ -271,7 +275,9 @@ func (j jobs) startStore(documents map[string]string) (s *documentStore, url str
 }
 
 func recordJSON(name string, batch int) string {
-	return fmt.Sprintf(`{"apiVersion":"example.com/v1","kind":"Record","metadata":{"name":%q,"labels":{"batch":"%d"}},"spec":{"value":"one"}}`, name, batch)
+	const record = `{"apiVersion":"example.com/v1","kind":"Record",` +
+		`"metadata":{"name":%q,"labels":{"batch":"%d"}},"spec":{"value":"one"}}`
+	return fmt.Sprintf(record, name, batch)
 }
 
 // The test deletes 40 Records while it kills replicas. Both replicas are down
@@ -301,15 +307,16 @@ func TestRecord_deletesItsDocumentsDespiteCrashes(t *testing.T) {
 
 	pods[0].end(syscall.SIGKILL)
 	pods[1].end(syscall.SIGKILL)
-	if strings.Contains(j.logs(pods...)+j.kubectl("-n ops get deployments,configmaps -o yaml"),
-		storeToken) {
+	exposed := j.logs(pods...) + j.kubectl("-n ops get deployments,configmaps -o yaml")
+	if strings.Contains(exposed, storeToken) {
 		t.Error("the token is in the log or the manifest")
 	}
 
 	rng := randtest.New(t)
 	for batch := range 5 {
 		count := len(store.all())
-		j.kubectl(fmt.Sprint("delete --raw /apis/example.com/v1/namespaces/default/records?labelSelector=batch%3D", batch))
+		batchURL := fmt.Sprint("/apis/example.com/v1/namespaces/default/records?labelSelector=batch%3D", batch)
+		j.kubectl("delete --raw " + batchURL)
 		if batch == 0 {
 			pods = []*jobPod{start(), start()}
 		}
@@ -356,17 +363,17 @@ func TestRecord_leavesNothingAndHarmsNothingIfThingsGoWrong(t *testing.T) {
 
 	t.Setenv("STORE_TOKEN", storeToken)
 	store.writeAfterRead("/default/b", "{}")
-	j.wantOutput("record/b"+finalizer, "error: 412") // so the finalizer has stayed
+	j.wantOutput("record/b"+finalizer, "error: 412") // this retry shows that the finalizer has stayed
 
 	j.kubectl("delete record a --wait=false")
 	j.wantOutput("records"+finalizer, "2 done")
-	if left := store.all(); !maps.Equal(left,
-		map[string]string{"/default/a": "{}", "/default/b": "{}"}) {
+	foreign := map[string]string{"/default/a": "{}", "/default/b": "{}"}
+	if left := store.all(); !maps.Equal(left, foreign) {
 		t.Errorf("documents: %v; want the two foreign ones", left)
 	}
 }
 
-// The test runs the blocks "sh" of docs/cli/scripts.md. The page's other
+// The test runs the "sh" blocks of docs/cli/scripts.md. The page's other
 // commands need Docker or a kubelet.
 func TestQuickStart_worksAsWritten(t *testing.T) {
 	j := startJobs(t)
@@ -386,8 +393,10 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 	awaitReport := func(image string) {
 		t.Helper()
 		j.await("a report", func() bool { return len(reports) > 0 })
-		if got := <-reports; !strings.HasPrefix(got, "Bearer "+storeToken+" ") ||
-			!strings.HasSuffix(got, `"name":"web"},"images":["`+image+`"]}`) {
+		got := <-reports
+		hasToken := strings.HasPrefix(got, "Bearer "+storeToken+" ")
+		hasImage := strings.HasSuffix(got, `"name":"web"},"images":["`+image+`"]}`)
+		if !hasToken || !hasImage {
 			t.Fatalf("report %s; want the token and %s", got, image)
 		}
 	}
@@ -439,8 +448,8 @@ func TestQuickStart_worksAsWritten(t *testing.T) {
 	leader := pods[at]
 	j.awaitLog([]*jobPod{leader}, "MODIFIED | reported")
 
-	shown := shell(strings.NewReplacer("localhost:8088", leader.dash,
-		"localhost:8080", leader.health).Replace(blocks[5][1]))
+	addresses := strings.NewReplacer("localhost:8088", leader.dash, "localhost:8080", leader.health)
+	shown := shell(addresses.Replace(blocks[5][1]))
 	if !strings.Contains(shown, `result="success"}`) {
 		t.Errorf("no metric in\n%s", shown)
 	}

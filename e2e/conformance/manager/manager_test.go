@@ -21,7 +21,7 @@ import (
 )
 
 // ownedMap is a typical reconciler for controller-runtime. For each Deployment
-// it creates an owned ConfigMap with the number of replicas, and it sets a
+// it creates an owned ConfigMap with its resourceVersion, and it sets a
 // finalizer on the Deployment.
 type ownedMap struct{ client.Client }
 
@@ -63,8 +63,9 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 	}
 
 	reconciler := &ownedMap{manager.GetClient()}
-	if err := ctrl.NewControllerManagedBy(manager).
-		For(&appsv1.Deployment{}).Owns(&corev1.ConfigMap{}).Complete(reconciler); err != nil {
+	err = ctrl.NewControllerManagedBy(manager).
+		For(&appsv1.Deployment{}).Owns(&corev1.ConfigMap{}).Complete(reconciler)
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -92,11 +93,11 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 		return m != nil && len(m.OwnerReferences) == 1
 	})
 
-	// The controller creates a deleted map again.
+	// The controller creates a deleted ConfigMap again.
 	rig.Must(t, server.Delete(ctx, rig.ConfigMap("web")))
 	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool { return m != nil })
 
-	// The server restarts without its history.
+	// It still does so after the server has restarted without its history.
 	server.Restart(harktest.RestartOptions{Forget: true})
 	rig.Must(t, server.Delete(ctx, rig.ConfigMap("web")))
 	await(ctx, t, server, "web", func(m *corev1.ConfigMap) bool { return m != nil })

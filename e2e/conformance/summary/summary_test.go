@@ -22,9 +22,8 @@ func TestSummary(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if err := (&summary.Reconciler{
-			Client: manager.GetClient(),
-		}).SetupWithManager(manager); err != nil {
+		reconciler := &summary.Reconciler{Client: manager.GetClient()}
+		if err := reconciler.SetupWithManager(manager); err != nil {
 			return err
 		}
 		return manager.Start(ctx)
