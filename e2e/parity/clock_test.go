@@ -13,8 +13,8 @@ import (
 
 // The reconcilers of this file work by the clock.
 
-// schedule creates a Job at each full hour, and drops one that would be over 30
-// s late, as kubebuilder's CronJob tutorial does.
+// schedule creates a Job at each full hour, and drops one that would be over
+// 30 s late, as kubebuilder's CronJob tutorial does.
 var schedule = scenario{
 	name:    "schedule",
 	watches: []watch{owns[batchv1.Job]()},

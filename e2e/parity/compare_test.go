@@ -25,7 +25,7 @@ const (
 type comparison struct {
 	hark, peer    outcome
 	refusal       refusal
-	guaranteeCost int // see scenario; it allows no time
+	guaranteeCost int // extra requests, without extra time: see scenario.guaranteeCost
 }
 
 // figure is one quantity of a comparison. Hark's value must not exceed the

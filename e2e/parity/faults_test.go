@@ -154,8 +154,8 @@ var scaleWithoutWatch = scenario{
 			}
 
 			scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: wanted}}
-			if err := c.SubResource("scale").
-				Update(ctx, &d, client.WithSubResourceBody(scale)); err != nil {
+			err := c.SubResource("scale").Update(ctx, &d, client.WithSubResourceBody(scale))
+			if err != nil {
 				return 0, err
 			}
 		}

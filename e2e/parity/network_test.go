@@ -81,7 +81,8 @@ func newNetwork(r refusal) *network {
 }
 
 func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-	if isForElection(r) || n.isFirstDiscovery(r) {
+	isFree := isForElection(r) || n.takeFreeDiscovery(r)
+	if isFree {
 		return next.RoundTrip(r)
 	}
 
@@ -127,10 +128,10 @@ func (n *network) skew() time.Duration {
 	return n.lastSkew
 }
 
-// isFirstDiscovery reports whether Hark asks for the kind Task for the first
-// time. That request is free, because the peer's mapper knows the kinds in
-// advance.
-func (n *network) isFirstDiscovery(r *http.Request) bool {
+// takeFreeDiscovery uses up the free request that allowDiscovery grants, and
+// returns true, if r is a replica's first discovery request. That one is free
+// because the peer's mapper knows the kinds in advance.
+func (n *network) takeFreeDiscovery(r *http.Request) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.discovered || flaky.ClassOf(r) != flaky.Discovery {

@@ -74,9 +74,8 @@ func TestWrapper_reconcilesAtExactlyTheTimesOfThePeer(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			for _, c := range []condition{{}, {lateWatch: true}} {
 				want := reconcileTimes(t, s, peer, c)
-				if got := reconcileTimes(
-					t, s, side{"wrapper", buildWithUnseenWrites}, c,
-				); !slices.Equal(got, want) {
+				got := reconcileTimes(t, s, side{"wrapper", buildWithUnseenWrites}, c)
+				if !slices.Equal(got, want) {
 					t.Errorf("%+v: reconciles at\n%v, want\n%v", c, got, want)
 				}
 			}
@@ -121,7 +120,7 @@ func compareUnder(t *testing.T, s *scenario, name string, base condition) {
 	addRows(s, name+", 429", worst)
 }
 
-// compareSides returns a comparison for each side of a scenario.
+// compareSides returns a comparison with the peer for each of Hark's sides.
 func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 	runOn := func(on side) outcome {
 		o := run(t, s, on, c)

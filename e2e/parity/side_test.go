@@ -50,8 +50,8 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 	if err != nil {
 		return nil, err
 	}
-	return manager.Start, newBuilder(manager, controller.Options{}, manager.GetClient(), s).
-		Complete(reconcilerOf(manager.GetClient(), s))
+	b := newBuilder(manager, controller.Options{}, manager.GetClient(), s)
+	return manager.Start, b.Complete(reconcilerOf(manager.GetClient(), s))
 }
 
 // adapterWith builds the peer's setup on harkctrl, with the wrapper. All

@@ -64,9 +64,8 @@ var sharedSecret = scenario{
 	ignoresStatus: true,
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 		var secret corev1.Secret
-		if err := c.Get(ctx, client.ObjectKey{
-			Namespace: task.Namespace, Name: "account",
-		}, &secret); err != nil {
+		key := client.ObjectKey{Namespace: task.Namespace, Name: "account"}
+		if err := c.Get(ctx, key, &secret); err != nil {
 			return 0, err
 		}
 		return 0, setStatus(ctx, c, task, TaskState{Value: string(secret.Data["token"])})

@@ -33,8 +33,8 @@ func evictChildren(ctx context.Context, c client.Client, task *Task) (time.Durat
 	}
 
 	for _, pod := range pods.Items {
-		if err := c.SubResource("eviction").
-			Create(ctx, &pod, &policyv1.Eviction{}); client.IgnoreNotFound(err) != nil {
+		err := c.SubResource("eviction").Create(ctx, &pod, &policyv1.Eviction{})
+		if client.IgnoreNotFound(err) != nil {
 			return 0, err
 		}
 	}
@@ -107,8 +107,8 @@ var autoscaler = scenario{
 
 		if wanted := int32(task.Spec.Count); *deployment.Spec.Replicas != wanted {
 			scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: wanted}}
-			if err := c.SubResource("scale").
-				Update(ctx, deployment, client.WithSubResourceBody(scale)); err != nil {
+			err := c.SubResource("scale").Update(ctx, deployment, client.WithSubResourceBody(scale))
+			if err != nil {
 				return 0, err
 			}
 		}
@@ -149,16 +149,15 @@ var pruning = scenario{
 	watches:       []watch{owns[corev1.Secret]()},
 	ignoresStatus: true,
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
-		outdated, err := labels.Parse(
-			fmt.Sprintf("%s=%s,revision!=%s", ownerLabel, task.Name, task.Spec.Value))
+		expression := fmt.Sprintf("%s=%s,revision!=%s", ownerLabel, task.Name, task.Spec.Value)
+		outdated, err := labels.Parse(expression)
 		if err != nil {
 			return 0, err
 		}
 
 		selector := client.MatchingLabelsSelector{Selector: outdated}
-		if err := c.DeleteAllOf(
-			ctx, &corev1.Secret{}, client.InNamespace(task.Namespace), selector,
-		); err != nil {
+		err = c.DeleteAllOf(ctx, &corev1.Secret{}, client.InNamespace(task.Namespace), selector)
+		if err != nil {
 			return 0, err
 		}
 		return 0, setStatus(ctx, c, task, task.Spec)

@@ -205,8 +205,9 @@ func (w *world) delete(object client.Object) {
 	time.Sleep(betweenChanges)
 }
 
-// betweenChanges passes after each change by a user. So a controller sees the
-// changes in a certain order, and its workers do not act at the same instant.
+// betweenChanges is the pause after each change by a user, so that a controller
+// sees the changes in a fixed order, and its workers do not act at the same
+// instant.
 const betweenChanges = 7 * time.Microsecond
 
 // await returns when an object exists and reached is true. It reads the object
