@@ -87,8 +87,8 @@ func (w *world) wantStale(want bool) {
 	}
 }
 
-// failWatches lets all requests for Secrets fail, until the cache is stale and
-// lift is called.
+// failWatches makes all requests for Secrets fail until lift is called. It
+// returns when the cache is stale.
 func (w *world) failWatches() (lift func()) {
 	lift = w.server.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusInternalServerError})
 	w.server.CloseWatches()
