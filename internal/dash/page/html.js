@@ -1,8 +1,12 @@
 // Markup from templates, and the way it gets into the document.
 
 class Markup {
-  constructor(text) { this.text = text; }
-  toString() { return this.text; }
+  constructor(text) {
+    this.text = text;
+  }
+  toString() {
+    return this.text;
+  }
 }
 
 // html`…` returns markup and escapes each value in it. Values that are markup stay as they are, a list is
@@ -29,7 +33,8 @@ export function put(element, markup) {
 // Nodes with the same data-key are the same wherever they stand. Others are compared by their place.
 function patch(old, next) {
   const wanted = new Set([...next.children].map(keyOf));
-  for (const child of [...old.children]) if (keyOf(child) && !wanted.has(keyOf(child))) child.remove();
+  for (const child of [...old.children])
+    if (keyOf(child) && !wanted.has(keyOf(child))) child.remove();
   const known = new Map([...old.children].map(child => [keyOf(child), child]));
 
   let place = old.firstChild;
@@ -55,7 +60,8 @@ const keyOf = node => node.dataset?.key;
 
 // The attribute "open" belongs to the reader, and the content of an element with data-own to a script.
 function patchElement(old, next) {
-  for (const { name } of [...old.attributes]) if (name !== 'open' && !next.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name } of [...old.attributes])
+    if (name !== 'open' && !next.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of next.attributes) {
     if (name !== 'open' && old.getAttribute(name) !== value) old.setAttribute(name, value);
   }

@@ -21,8 +21,14 @@ function row(i, data, controllers) {
     <td class="name"><b>${i.id}</b> ${!/^(all namespaces|cluster)$/.test(i.scope) && html`<span class="soft">${i.scope}</span>`}</td>
     ${cell('count', number(i.objects || 0))}${cell('size', size(i.bytes || 0))}${cell('events', rate(i.eventsPerSecond || 0))}
     ${cell('lastEvent', i.lastEvent ? age(i.lastEvent, data) : '–')}${cell('relists', number(i.counts?.relists || 0))}
-    <td>${users(i).map((name, n) => html`${n > 0 && t('and')}${
-      controllers.has(name) ? html`<a href="${link('keys', { controller: name })}">${name}</a>` : name}`)}</td></tr>
+    <td>${users(i).map(
+      (name, n) =>
+        html`${n > 0 && t('and')}${
+          controllers.has(name)
+            ? html`<a href="${link('keys', { controller: name })}">${name}</a>`
+            : name
+        }`,
+    )}</td></tr>
     ${why && html`<tr data-key="${i.id} why" class="why"><td colspan="9"><div class="answer ${tone(i.state)}-edge">${why}</div></td></tr>`}`;
 }
 
@@ -32,12 +38,19 @@ const users = i => (i.handlers || []).map(h => h.controller).filter(Boolean);
 function explain(i, data) {
   const names = users(i);
   const values = {
-    age: age(i.since, data), time: clock(i.lastEvent || i.since), n: i.failures || 0,
-    controllers: names.join(', '), c: names.length, objects: t('objects', { n: i.objects || 0 }),
+    age: age(i.since, data),
+    time: clock(i.lastEvent || i.since),
+    n: i.failures || 0,
+    controllers: names.join(', '),
+    c: names.length,
+    objects: t('objects', { n: i.objects || 0 }),
   };
   const sentences = [
-    t(i.synced ? 'heardNothing' : 'neverListed', values), values.n > 0 && t('triesFailed', values),
-    names.length > 0 && t(!i.synced ? 'startsLater' : i.stale && !i.allowStale ? 'waitsForCache' : 'goesOn', values), i.retry && t('nextTry', { due: until(i.retry, data) }),
+    t(i.synced ? 'heardNothing' : 'neverListed', values),
+    values.n > 0 && t('triesFailed', values),
+    names.length > 0 &&
+      t(!i.synced ? 'startsLater' : i.stale && !i.allowStale ? 'waitsForCache' : 'goesOn', values),
+    i.retry && t('nextTry', { due: until(i.retry, data) }),
   ];
   return html`<p>${sentences.filter(Boolean).map(sentence => [sentence, t('space')])}</p>
     ${i.reason?.message && html`<code>${i.reason.message}</code>`}

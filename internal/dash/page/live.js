@@ -5,10 +5,10 @@ const lostAfter = 5000; // milliseconds without a state after which the connecti
 // live.state is the newest state. live.status says whether it is still true: connecting, live or lost.
 export const live = { state: undefined, status: 'connecting' };
 
-let changed;   // called after each state, and each second while there is none
-let events;    // the open stream
-let opened;    // when it was opened
-let heard;     // when the last state came, or when the wait for the first one began
+let changed; // called after each state, and each second while there is none
+let events; // the open stream
+let opened; // when it was opened
+let heard; // when the last state came, or when the wait for the first one began
 
 // silence is how long ago the last state came, in seconds.
 export const silence = () => (Date.now() - heard) / 1000;
@@ -18,7 +18,9 @@ export function follow(callback) {
   changed = callback;
   if (!document.hidden) start();
   // Browsers allow six connections to one server, so a page that nobody sees gives its own back.
-  document.addEventListener('visibilitychange', () => document.hidden ? events?.close() : start());
+  document.addEventListener('visibilitychange', () =>
+    document.hidden ? events?.close() : start(),
+  );
   setInterval(() => {
     if (document.hidden || Date.now() - heard < lostAfter) return;
     live.status = 'lost';
@@ -51,15 +53,21 @@ export function connect() {
 export const ask = url => answer(fetch(url, { signal: AbortSignal.timeout(10000) }));
 
 // requeue asks the program to run keys now.
-export const requeue = (keys, token) => answer(fetch('api/requeue', {
-  method: 'POST',
-  headers: { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` },
-  body: JSON.stringify({ keys }),
-}));
+export const requeue = (keys, token) =>
+  answer(
+    fetch('api/requeue', {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` },
+      body: JSON.stringify({ keys }),
+    }),
+  );
 
 async function answer(request) {
   const response = await request;
   if (response.ok) return response.json();
   const body = await response.json().catch(() => ({})); // a proxy may answer without JSON
-  throw Object.assign(new Error(body.error || `${response.status} ${response.statusText}`), { status: response.status, code: body.code });
+  throw Object.assign(new Error(body.error || `${response.status} ${response.statusText}`), {
+    status: response.status,
+    code: body.code,
+  });
 }

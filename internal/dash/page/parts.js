@@ -9,8 +9,11 @@ export function span(seconds) {
   if (seconds < 0.00005) return '<0.1ms';
   if (seconds < 0.00095) return `${(seconds * 1000).toFixed(1)}ms`;
   if (seconds < 0.9995) return `${Math.round(seconds * 1000)}ms`;
-  if (seconds < 10 && !Number.isInteger(seconds)) return `${(Math.floor(seconds * 10) / 10).toFixed(1)}s`;
-  const s = Math.floor(seconds), m = Math.floor(s / 60), h = Math.floor(m / 60);
+  if (seconds < 10 && !Number.isInteger(seconds))
+    return `${(Math.floor(seconds * 10) / 10).toFixed(1)}s`;
+  const s = Math.floor(seconds),
+    m = Math.floor(s / 60),
+    h = Math.floor(m / 60);
   if (s < 100) return `${s}s`;
   if (h < 1) return `${m}m${s % 60}s`;
   return h < 48 ? `${h}h${m % 60}m` : `${Math.floor(h / 24)}d`;
@@ -18,20 +21,27 @@ export function span(seconds) {
 
 // age and until measure by the time of the data. So they stand still when no data come.
 export const age = (time, data) => span((Date.parse(data.time) - Date.parse(time)) / 1000);
-export const until = (time, data) => span(Math.ceil((Date.parse(time) - Date.parse(data.time)) / 1000));
+export const until = (time, data) =>
+  span(Math.ceil((Date.parse(time) - Date.parse(data.time)) / 1000));
 
 // clock writes the time of day, and the date before it if that is not today.
 export function clock(time) {
-  const at = new Date(time), two = n => String(n).padStart(2, '0');
-  const day = at.toDateString() === new Date().toDateString() ? '' : `${two(at.getMonth() + 1)}-${two(at.getDate())} `;
+  const at = new Date(time),
+    two = n => String(n).padStart(2, '0');
+  const day =
+    at.toDateString() === new Date().toDateString()
+      ? ''
+      : `${two(at.getMonth() + 1)}-${two(at.getDate())} `;
   return day + [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(':');
 }
 
 // rate writes a number per second: 0, 3.4, 1,200.
-export const rate = n => n < 0.005 ? '0' : n < 0.095 ? n.toFixed(2) : n < 100 ? n.toFixed(1) : number(n);
+export const rate = n =>
+  n < 0.005 ? '0' : n < 0.095 ? n.toFixed(2) : n < 100 ? n.toFixed(1) : number(n);
 
 // size writes a number of bytes: 12 KiB, 14.1 MiB.
-export const size = bytes => bytes < 1024 * 1024 ? `${Math.ceil(bytes / 1024)} KiB` : `${number(bytes / 1024 / 1024, 1)} MiB`;
+export const size = bytes =>
+  bytes < 1024 * 1024 ? `${Math.ceil(bytes / 1024)} KiB` : `${number(bytes / 1024 / 1024, 1)} MiB`;
 
 const circle = 'M8 2.5a5.5 5.5 0 1 0 .01 0';
 const check = 'M3.5 8.5l3 3 6-7';
@@ -91,27 +101,58 @@ const solid = new Set(['running', 'parked', 'live']);
 
 // tones of what is not well. Red: somebody has to act. Amber: it may heal by itself.
 const tones = {
-  'no-worker': 'bad', stale: 'bad', waiting: 'warn', abandoned: 'bad', 'all-stuck': 'bad', fight: 'warn', 'lease-unusable': 'warn',
-  parked: 'bad', failed: 'bad', forbidden: 'bad', unauthorized: 'bad', missing: 'bad', silent: 'bad', unreachable: 'bad',
-  'server-error': 'bad', undecodable: 'bad',
-  panic: 'bad', stuck: 'bad', failing: 'warn', 'not-started': 'bad', retrying: 'warn', throttled: 'warn', loop: 'warn', behind: 'warn', overrun: 'warn',
+  'no-worker': 'bad',
+  stale: 'bad',
+  waiting: 'warn',
+  abandoned: 'bad',
+  'all-stuck': 'bad',
+  fight: 'warn',
+  'lease-unusable': 'warn',
+  parked: 'bad',
+  failed: 'bad',
+  forbidden: 'bad',
+  unauthorized: 'bad',
+  missing: 'bad',
+  silent: 'bad',
+  unreachable: 'bad',
+  'server-error': 'bad',
+  undecodable: 'bad',
+  panic: 'bad',
+  stuck: 'bad',
+  failing: 'warn',
+  'not-started': 'bad',
+  retrying: 'warn',
+  throttled: 'warn',
+  loop: 'warn',
+  behind: 'warn',
+  overrun: 'warn',
 };
 export const tone = state => tones[state];
 
-export const icon = name => html`<svg class="icon ${solid.has(name) && 'solid'}" viewBox="0 0 16 16" aria-hidden="true"><path
+export const icon =
+  name => html`<svg class="icon ${solid.has(name) && 'solid'}" viewBox="0 0 16 16" aria-hidden="true"><path
   d="${shapes[name] || shapes.warning}"/></svg>`;
 
 // word is a state with its icon. A state that the page does not know is shown as the server calls it.
-export const word = (state, text = name(state)) => html`<span class="${tone(state)}">${icon(state)} ${text}</span>`;
-export const name = state => has(state) ? t(state) : state;
+export const word = (state, text = name(state)) =>
+  html`<span class="${tone(state)}">${icon(state)} ${text}</span>`;
+export const name = state => (has(state) ? t(state) : state);
 
 // outcome is the result of a run in a word.
-export const outcome = run => !run.error ? word('done', t('succeeded'))
-  : run.outcome === 'interrupted' ? word('stopped', t('interrupted')) : run.try ? word('failed', t('failedTry', { n: run.try })) : word('failed');
+export const outcome = run =>
+  !run.error
+    ? word('done', t('succeeded'))
+    : run.outcome === 'interrupted'
+      ? word('stopped', t('interrupted'))
+      : run.try
+        ? word('failed', t('failedTry', { n: run.try }))
+        : word('failed');
 
 // split returns the parts of a key's id, CONTROLLER/NAMESPACE/NAME. The controller's name may have slashes.
 export function split(id) {
-  const parts = id.split('/'), name = parts.pop(), namespace = parts.pop();
+  const parts = id.split('/'),
+    name = parts.pop(),
+    namespace = parts.pop();
   return { controller: parts.join('/'), namespace: namespace === '-' ? '' : namespace, name };
 }
 
@@ -142,9 +183,11 @@ export function cut(text) {
 // because tells a cause of a run in one line.
 export function because(cause) {
   if (!cause) return '';
-  if (cause.preceded) return html`<span class="soft">${t('preceded')}</span> ${because({ ...cause, preceded: false })}`;
+  if (cause.preceded)
+    return html`<span class="soft">${t('preceded')}</span> ${because({ ...cause, preceded: false })}`;
   if (cause.diff?.length && !cause.read) {
-    const [{ path, old, new: now }] = cause.diff, values = `${value(old)} → ${value(now)}`;
+    const [{ path, old, new: now }] = cause.diff,
+      values = `${value(old)} → ${value(now)}`;
     return html`${cause.kind} ${path} ${values.length < 80 && values} <span class="soft">${cause.by}</span>`;
   }
   if (cause.type === 'retry' && cause.backoff) return t('retryAfter', { age: span(cause.backoff) });
@@ -154,26 +197,45 @@ export function because(cause) {
 
 // change says what happened to an object, and who changed it if that is known.
 export function change({ event, kind, name, by, read }) {
-  const text = event === 'added' ? 'created' : event === 'deleted' || event === 'unselected' ? event : by ? 'changedBy' : 'changed';
+  const text =
+    event === 'added'
+      ? 'created'
+      : event === 'deleted' || event === 'unselected'
+        ? event
+        : by
+          ? 'changedBy'
+          : 'changed';
   const what = t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
   return read ? t('whichItReads', { change: what }) : what;
 }
 
 // loopFacts says how often a key in a loop runs, and what has changed last.
-export const loopFacts = ({ runs, field, by }) => t(!field ? 'loopRate' : by ? 'loopFieldBy' : 'loopField', { n: runs, field: html`<code>${field}</code>`, by });
+export const loopFacts = ({ runs, field, by }) =>
+  t(!field ? 'loopRate' : by ? 'loopFieldBy' : 'loopField', {
+    n: runs,
+    field: html`<code>${field}</code>`,
+    by,
+  });
 
 // isOnlyTerminating tells whether the controller has nothing to do for an object that is being deleted.
 export const isOnlyTerminating = k => k.state === 'done' && k.terminating;
 
 // keyState is the state of a key in a word. A key that waits or runs after a failure keeps the tone of a failure.
-export const keyState = k => k.stuck ? word('stuck') : isOnlyTerminating(k) ? word('terminating')
-  : k.failing && !tone(k.state) ? html`<span class="warn">${word(k.state)}</span>` : word(k.state);
+export const keyState = k =>
+  k.stuck
+    ? word('stuck')
+    : isOnlyTerminating(k)
+      ? word('terminating')
+      : k.failing && !tone(k.state)
+        ? html`<span class="warn">${word(k.state)}</span>`
+        : word(k.state);
 
 // about writes an expected wait, without the digits that nobody can know.
-export const about = seconds => span(seconds < 100 ? Math.ceil(seconds) : Math.round(seconds / 10) * 10);
+export const about = seconds =>
+  span(seconds < 100 ? Math.ceil(seconds) : Math.round(seconds / 10) * 10);
 
 // value writes a value of a diff; what was not there is –.
-export const value = v => v === undefined ? '–' : typeof v === 'string' ? v : JSON.stringify(v);
+export const value = v => (v === undefined ? '–' : typeof v === 'string' ? v : JSON.stringify(v));
 
 // number cells carry the name of their column, which a phone shows before them.
 export const cell = (column, content) =>

@@ -13,9 +13,13 @@ const texts = {
   lost: ['Connection lost', '连接已断开'],
   lostLong: [
     'No connection to {program}. What you see is {age} old. Trying to connect again.',
-    '与 {program} 的连接已断开。以下是 {age} 前的数据，正在重新连接。'],
+    '与 {program} 的连接已断开。以下是 {age} 前的数据，正在重新连接。',
+  ],
   tryNow: ['Try now', '立即重连'],
-  notRefreshed: ['This could not be refreshed since {time}: {error}', '{time} 之后未能刷新：{error}'],
+  notRefreshed: [
+    'This could not be refreshed since {time}: {error}',
+    '{time} 之后未能刷新：{error}',
+  ],
   theme: ['Theme: {theme}', '主题：{theme}'],
   auto: ['as the system', '跟随系统'],
   light: ['light', '浅色'],
@@ -71,35 +75,61 @@ const texts = {
   // What needs attention
   attention: ['Needs attention', '需要关注'],
   allWell: ['Nothing needs attention.', '没有需要关注的问题。'],
-  checkedWatches: ['Checked: no watch reports a lasting failure.', '已检查：没有 watch 报告持续失败。'],
+  checkedWatches: [
+    'Checked: no watch reports a lasting failure.',
+    '已检查：没有 watch 报告持续失败。',
+  ],
   checkedRuns: [
     'No reconcile is failing or stuck, and no queue has a backlog.',
-    '没有失败或卡住的调谐，队列也没有积压。'],
-  noControllers: ['No controller is shown, so no reconcile was checked.', '这里没有显示控制器，因此未检查调谐。'],
+    '没有失败或卡住的调谐，队列也没有积压。',
+  ],
+  noControllers: [
+    'No controller is shown, so no reconcile was checked.',
+    '这里没有显示控制器，因此未检查调谐。',
+  ],
   foreignLimits: [
     'Not visible under controller-runtime: event handlers and predicates, what has triggered a run, and fights with other writers. hark.Manager shows these.',
-    '在 controller-runtime 下看不到事件回调和 predicate、每次运行由什么触发，以及与其他写入方的争抢；hark.Manager 能显示这些。'],
+    '在 controller-runtime 下看不到事件回调和 predicate、每次运行由什么触发，以及与其他写入方的争抢；hark.Manager 能显示这些。',
+  ],
   foreignWires: [
     'The arrows lack the kinds of Owns and Watches, and the writers are those of the reconciled kinds only.',
-    '箭头不包括 Owns 和 Watches 的类型，写入方只统计被调谐的类型。'],
+    '箭头不包括 Owns 和 Watches 的类型，写入方只统计被调谐的类型。',
+  ],
   lengthOnly: [
     '{controllers}: the queue tells only its length. harkctrl.NewQueue would show which keys wait, and for how long.',
-    '{controllers} 的队列只提供长度。使用 harkctrl.NewQueue 可以看到哪些 key 在排队、等了多久。'],
+    '{controllers} 的队列只提供长度。使用 harkctrl.NewQueue 可以看到哪些 key 在排队、等了多久。',
+  ],
   notKnown: ['not known', '未知'],
   othersWork: [
     'This page does not show the runs and failures of {others}. Look at {o:its dashboard|their dashboards}.',
-    '本页不显示 {others} 的运行和失败情况，请查看对方的仪表盘。'],
+    '本页不显示 {others} 的运行和失败情况，请查看对方的仪表盘。',
+  ],
   standsBy: ['This process is standing by.', '本进程正在待命。'],
   wellHere: ['The keys of this process have no problems.', '本进程负责的 key 没有问题。'],
   notices: ['Worth knowing', '当前情况'],
-  'no-worker.heading': ['{controllers}: no leader is known for the Lease {leases}', '{controllers}：未发现 Lease {leases} 的 leader'],
-  nobodyWorksOn: ['{controllers}: no leader is known for {n} of {all} Leases', '{controllers}：{all} 个 Lease 中有 {n} 个未发现 leader'],
+  'no-worker.heading': [
+    '{controllers}: no leader is known for the Lease {leases}',
+    '{controllers}：未发现 Lease {leases} 的 leader',
+  ],
+  nobodyWorksOn: [
+    '{controllers}: no leader is known for {n} of {all} Leases',
+    '{controllers}：{all} 个 Lease 中有 {n} 个未发现 leader',
+  ],
   andNoLeader: ['; no leader is known for the Lease {leases}', '；未发现 Lease {leases} 的 leader'],
-  'taking-over.heading': ['{controllers}: the Lease {leases} is changing hands', '{controllers}：Lease {leases} 正在交接'],
-  'lease-unusable.heading': ['{controllers}: this process could not take over the Lease {leases}', '{controllers}：本进程无法接管 Lease {leases}'],
+  'taking-over.heading': [
+    '{controllers}: the Lease {leases} is changing hands',
+    '{controllers}：Lease {leases} 正在交接',
+  ],
+  'lease-unusable.heading': [
+    '{controllers}: this process could not take over the Lease {leases}',
+    '{controllers}：本进程无法接管 Lease {leases}',
+  ],
   moves: ['Leader changes', 'Leader 变更'],
   movesHint: ['as this process has seen them', '本进程观察到的记录'],
-  movedFrom: ['Lease {lease} went from {from} to {to}: {why}', 'Lease {lease} 从 {from} 转到 {to}：{why}'],
+  movedFrom: [
+    'Lease {lease} went from {from} to {to}: {why}',
+    'Lease {lease} 从 {from} 转到 {to}：{why}',
+  ],
   movedTo: ['Lease {lease} went to {to}: {why}', 'Lease {lease} 由 {to} 取得：{why}'],
   'move.Created': ['it was new', 'Lease 是新建的'],
   'move.Released': ['its holder stopped and released it', '原持有者正常退出并释放了它'],
@@ -108,68 +138,181 @@ const texts = {
   'move.Expired': ['its holder did not renew it in time', '原持有者没有按时续期'],
   'move.Resumed': ['it had lost the Lease, and has renewed it', '它一度失去 Lease，现已续期成功'],
   'move.Unknown': ['this process did not see why', '本进程没有观察到原因'],
-  'all-stuck.heading': ['{controllers}: all workers are stuck; none has finished for {age}', '{controllers}：所有 worker 都卡住了，已有 {age} 没有完成任何调谐'],
-  'all-stuck.why': ['Nothing else is reconciled. Open a key for its stack: {keys}', '其他对象都无法调谐。点开 key 可查看调用栈：{keys}'],
-  'all-busy.heading': ['{controllers}: all workers are busy; none has finished for {age}', '{controllers}：所有 worker 都在忙，已有 {age} 没有完成任何调谐'],
-  'all-busy.why': ['If the work is not that slow, open a key for its stack: {keys}', '如果任务本不该这么慢，请点开 key 查看调用栈：{keys}'],
+  'all-stuck.heading': [
+    '{controllers}: all workers are stuck; none has finished for {age}',
+    '{controllers}：所有 worker 都卡住了，已有 {age} 没有完成任何调谐',
+  ],
+  'all-stuck.why': [
+    'Nothing else is reconciled. Open a key for its stack: {keys}',
+    '其他对象都无法调谐。点开 key 可查看调用栈：{keys}',
+  ],
+  'all-busy.heading': [
+    '{controllers}: all workers are busy; none has finished for {age}',
+    '{controllers}：所有 worker 都在忙，已有 {age} 没有完成任何调谐',
+  ],
+  'all-busy.why': [
+    'If the work is not that slow, open a key for its stack: {keys}',
+    '如果任务本不该这么慢，请点开 key 查看调用栈：{keys}',
+  ],
   runsLong: ['The reconcile of {key} has been running for {age}', '{key} 的调谐已运行 {age}'],
   'stopped.heading': ['{controllers} has stopped', '{controllers} 已停止'],
-  'not-elected.heading': ['{controllers} has not started: this replica is not the leader', '{controllers} 尚未启动：本副本不是 leader'],
-  unobserved: ['The objects of {n} {n:controller|controllers} are not shown: see harkctrl.Wrap', '有 {n} 个控制器的对象未显示，参见 harkctrl.Wrap'],
-  unobservedRuns: ['{name}: {failures} of {runs} reconciles failed', '{name}：调谐 {runs} 次，失败 {failures} 次'],
-  notElectedWhy: ['kubectl get lease shows whether there is one.', '可以用 kubectl get lease 查看当前有没有 leader。'],
-  'starting.heading': ['{controllers} has not started: it waits for its caches to sync', '{controllers} 尚未启动，正在等待首次列出对象'],
-  lacksOne: ['{key} tried to read {object}, which is not in the cache', '{key} 读取的 {object} 不在缓存中'],
+  'not-elected.heading': [
+    '{controllers} has not started: this replica is not the leader',
+    '{controllers} 尚未启动：本副本不是 leader',
+  ],
+  unobserved: [
+    'The objects of {n} {n:controller|controllers} are not shown: see harkctrl.Wrap',
+    '有 {n} 个控制器的对象未显示，参见 harkctrl.Wrap',
+  ],
+  unobservedRuns: [
+    '{name}: {failures} of {runs} reconciles failed',
+    '{name}：调谐 {runs} 次，失败 {failures} 次',
+  ],
+  notElectedWhy: [
+    'kubectl get lease shows whether there is one.',
+    '可以用 kubectl get lease 查看当前有没有 leader。',
+  ],
+  'starting.heading': [
+    '{controllers} has not started: it waits for its caches to sync',
+    '{controllers} 尚未启动，正在等待首次列出对象',
+  ],
+  lacksOne: [
+    '{key} tried to read {object}, which is not in the cache',
+    '{key} 读取的 {object} 不在缓存中',
+  ],
   lacksWhy: ['It will be reconciled again when that object appears.', '该对象出现后会再次运行。'],
-  lacksMany: ['{controllers}: {n} keys tried to read an object that is not in the cache', '{controllers}：{n} 个 key 读取的对象不在缓存中'],
-  lacksSuchAs: ['Such as {object}. They will be reconciled again when their objects appear.', '例如 {object}。对象出现后会再次运行。'],
-  fights: ['{key} and another writer keep undoing each other in {object}', '{key} 与另一个写入方反复覆盖对方对 {object} 的修改'],
+  lacksMany: [
+    '{controllers}: {n} keys tried to read an object that is not in the cache',
+    '{controllers}：{n} 个 key 读取的对象不在缓存中',
+  ],
+  lacksSuchAs: [
+    'Such as {object}. They will be reconciled again when their objects appear.',
+    '例如 {object}。对象出现后会再次运行。',
+  ],
+  fights: [
+    '{key} and another writer keep undoing each other in {object}',
+    '{key} 与另一个写入方反复覆盖对方对 {object} 的修改',
+  ],
   fightsWhy: ['Let only one of them manage {field}', '请只让其中一方管理 {field}'],
-  fightsWith: ['The other one is {by}. Let only one of them manage {field}', '另一方是 {by}。请只让其中一方管理 {field}'],
-  andMoreInformers: ['{informer} and {n} more {n:informer|informers}', '{informer} 及另外 {n} 个 informer'],
+  fightsWith: [
+    'The other one is {by}. Let only one of them manage {field}',
+    '另一方是 {by}。请只让其中一方管理 {field}',
+  ],
+  andMoreInformers: [
+    '{informer} and {n} more {n:informer|informers}',
+    '{informer} 及另外 {n} 个 informer',
+  ],
   lastChange: ['The last change was handled {age} ago.', '最近一次变化已在 {age} 前处理完。'],
   informersList: ['The informers are listing their objects.', 'Informer 正在列出对象。'],
   informerIs: ['{informer}: {state}', '{informer}：{state}'],
   blocks: ['{controllers} {c:has|have} not started', '{controllers} 未启动'],
-  blocksKeys: ['{controllers} {c:has|have} not started; {n} {n:key waits|keys wait}', '{controllers} 未启动，{n} 个 key 在等待'],
-  blind: ['{controllers} {c:does|do} not see changes since {time}', '{controllers} 收不到 {time} 之后的变化'],
-  staleKeys: ['The cache is stale; {n} {n:key waits|keys wait} in {controllers}', '缓存已过期，{controllers} 有 {n} 个 key 在等待'],
-  keysWait: ['{controllers}: {n} {n:key waits|keys wait} for a cache or the API server', '{controllers}：{n} 个 key 在等待缓存或 API server'],
+  blocksKeys: [
+    '{controllers} {c:has|have} not started; {n} {n:key waits|keys wait}',
+    '{controllers} 未启动，{n} 个 key 在等待',
+  ],
+  blind: [
+    '{controllers} {c:does|do} not see changes since {time}',
+    '{controllers} 收不到 {time} 之后的变化',
+  ],
+  staleKeys: [
+    'The cache is stale; {n} {n:key waits|keys wait} in {controllers}',
+    '缓存已过期，{controllers} 有 {n} 个 key 在等待',
+  ],
+  keysWait: [
+    '{controllers}: {n} {n:key waits|keys wait} for a cache or the API server',
+    '{controllers}：{n} 个 key 在等待缓存或 API server',
+  ],
   'behind.heading': ['{controllers} is falling behind', '{controllers} 处理跟不上'],
-  'catching-up.heading': ['{controllers} is catching up; about {left} left', '{controllers} 正在消化积压，预计还需 {left}'],
+  'catching-up.heading': [
+    '{controllers} is catching up; about {left} left',
+    '{controllers} 正在消化积压，预计还需 {left}',
+  ],
   'backlog.heading': ['{controllers} has a backlog', '{controllers} 有积压'],
-  backlogWhy: ['{n} {n:key is waiting; it|keys are waiting; the oldest} has waited {age}', '{n} 个 key 在排队，最久的已等 {age}'],
-  backlogLength: ['{n} {n:key waits|keys wait}; for how long is not known', '{n} 个 key 在排队，等待时间未知'],
+  backlogWhy: [
+    '{n} {n:key is waiting; it|keys are waiting; the oldest} has waited {age}',
+    '{n} 个 key 在排队，最久的已等 {age}',
+  ],
+  backlogLength: [
+    '{n} {n:key waits|keys wait}; for how long is not known',
+    '{n} 个 key 在排队，等待时间未知',
+  ],
   backlogRates: [
     '{come} keys/s are added and {done} keys/s are finished; {n} {n:is waiting; it|are waiting; the oldest} has waited {age}',
-    '每秒新增 {come} 个 key，处理完 {done} 个；{n} 个在排队，最久的已等 {age}'],
-  overrun: ['{informer}: changes come faster than they are handled', '{informer}：变化来得太快，来不及处理'],
-  overrunWhy: ['{n} changes wait for a handler of {controllers}', '{n} 个变化在等待 {controllers} 的回调'],
+    '每秒新增 {come} 个 key，处理完 {done} 个；{n} 个在排队，最久的已等 {age}',
+  ],
+  overrun: [
+    '{informer}: changes come faster than they are handled',
+    '{informer}：变化来得太快，来不及处理',
+  ],
+  overrunWhy: [
+    '{n} changes wait for a handler of {controllers}',
+    '{n} 个变化在等待 {controllers} 的回调',
+  ],
   'parked.one': ['{key} is parked, not retried any more', '{key} 已搁置，不再重试'],
-  'parked.many': ['{n} {n:key is|keys are} parked, not retried any more', '{n} 个 key 已搁置，不再重试'],
+  'parked.many': [
+    '{n} {n:key is|keys are} parked, not retried any more',
+    '{n} 个 key 已搁置，不再重试',
+  ],
   'retrying.one': ['{key} is failing and will be retried', '{key} 失败，正在重试'],
-  'retrying.many': ['{n} {n:key is|keys are} failing and will be retried', '{n} 个 key 失败，正在重试'],
+  'retrying.many': [
+    '{n} {n:key is|keys are} failing and will be retried',
+    '{n} 个 key 失败，正在重试',
+  ],
   'panic.one': ['{key} panics when it runs', '{key} 运行时发生 panic'],
-  'panic.many': ['{n} {n:key panics|keys panic} when {n:it runs|they run}', '{n} 个 key 运行时发生 panic'],
+  'panic.many': [
+    '{n} {n:key panics|keys panic} when {n:it runs|they run}',
+    '{n} 个 key 运行时发生 panic',
+  ],
   isStuckKey: ['{key} is stuck', '{key} 卡住了'],
-  stuckWhy: ['Its reconcile does not return, and blocks a worker. Its page has the stack.', '调谐一直没有返回，占着一个 worker。点开可查看调用栈。'],
+  stuckWhy: [
+    'Its reconcile does not return, and blocks a worker. Its page has the stack.',
+    '调谐一直没有返回，占着一个 worker。点开可查看调用栈。',
+  ],
   andMoreKeys: [' (and {n} more {n:key|keys})', '（另有 {n} 个 key）'],
-  andOtherErrors: [' (and {n} more {n:key|keys} with other errors)', '（另有 {n} 个 key 因其他错误失败）'],
-  loops: ['{key} runs in a loop of its own writes and is slowed down', '{key} 因自己的写入而循环运行，已被限速'],
-  triggersItself: ['{key} keeps triggering itself by its own writes', '{key} 不断被自己的写入再次触发'],
-  keepsChanging: ['{key} changes during each reconcile, and runs again', '{key} 每次调谐期间都有变化，随后再次运行'],
-  runsOften: ['{key} was reconciled {n} times in the last minute', '{key} 在最近一分钟调谐了 {n} 次'],
+  andOtherErrors: [
+    ' (and {n} more {n:key|keys} with other errors)',
+    '（另有 {n} 个 key 因其他错误失败）',
+  ],
+  loops: [
+    '{key} runs in a loop of its own writes and is slowed down',
+    '{key} 因自己的写入而循环运行，已被限速',
+  ],
+  triggersItself: [
+    '{key} keeps triggering itself by its own writes',
+    '{key} 不断被自己的写入再次触发',
+  ],
+  keepsChanging: [
+    '{key} changes during each reconcile, and runs again',
+    '{key} 每次调谐期间都有变化，随后再次运行',
+  ],
+  runsOften: [
+    '{key} was reconciled {n} times in the last minute',
+    '{key} 在最近一分钟调谐了 {n} 次',
+  ],
   runsOftenWhy: [
     'Look for a short RequeueAfter, or a watched object that keeps changing.',
-    '请检查 RequeueAfter 是否太短，或者监听的对象是否在不停变化。'],
+    '请检查 RequeueAfter 是否太短，或者监听的对象是否在不停变化。',
+  ],
   loopRate: ['{n} {n:run|runs} a minute', '每分钟运行 {n} 次'],
-  loopField: ['{n} {n:run|runs} a minute; last change: {field}', '每分钟运行 {n} 次；最近的变化是 {field}'],
-  loopFieldBy: ['{n} {n:run|runs} a minute; last change: {field}, by {by}', '每分钟运行 {n} 次；最近一次是 {by} 修改了 {field}'],
+  loopField: [
+    '{n} {n:run|runs} a minute; last change: {field}',
+    '每分钟运行 {n} 次；最近的变化是 {field}',
+  ],
+  loopFieldBy: [
+    '{n} {n:run|runs} a minute; last change: {field}, by {by}',
+    '每分钟运行 {n} 次；最近一次是 {by} 修改了 {field}',
+  ],
 
   // Who causes the load
   load: ['Who causes the load?', '负载来自哪里？'],
-  loadWindow: ['changes and reconciles of about the last minute, including those that began earlier', '统计最近约一分钟的变化和调谐，更早开始的调谐也计入'],
-  loadSampled: ['changes and reconciles of about the last minute, including those that began earlier; changes are sampled', '统计最近约一分钟的变化和调谐，更早开始的调谐也计入，变化次数为抽样估算'],
+  loadWindow: [
+    'changes and reconciles of about the last minute, including those that began earlier',
+    '统计最近约一分钟的变化和调谐，更早开始的调谐也计入',
+  ],
+  loadSampled: [
+    'changes and reconciles of about the last minute, including those that began earlier; changes are sampled',
+    '统计最近约一分钟的变化和调谐，更早开始的调谐也计入，变化次数为抽样估算',
+  ],
   namespace: ['Namespace', '命名空间'],
   queuedKeys: ['Queued', '排队'],
   workerTime: ['Worker time', 'worker 时间'],
@@ -227,19 +370,28 @@ const texts = {
   isMissing: ['is not in the cache', '不在缓存中'],
   isEmpty: ['is empty', '为空'],
   doesNotExist: ['{missingObject} is not in the cache', '{missingObject} 不在缓存中'],
-  hasReadMissing: ['It tried to read {object}, which is not in the cache. It will be reconciled again when that object appears.', '它读取的 {object} 不在缓存中，该对象出现后会再次运行。'],
+  hasReadMissing: [
+    'It tried to read {object}, which is not in the cache. It will be reconciled again when that object appears.',
+    '它读取的 {object} 不在缓存中，该对象出现后会再次运行。',
+  ],
   moreReads: ['and {n} more', '另有 {n} 项'],
   interrupted: ['Interrupted', '被中断'],
   scope: ['The watched namespaces changed', '监听的命名空间有变化'],
   takeover: ['Existed when this process became the leader', '本进程成为 leader 时已存在'],
-  'requeue-all': ['A change could not be mapped, or an optional kind came or went, so all keys run', '有变化无法映射到 key，或可选类型出现、消失，因此全部运行'],
+  'requeue-all': [
+    'A change could not be mapped, or an optional kind came or went, so all keys run',
+    '有变化无法映射到 key，或可选类型出现、消失，因此全部运行',
+  ],
   merged: ['{n} changes as one', '{n} 次变化合并处理'],
   initial: ['Existed when the controller started', '控制器启动时已存在'],
   relist: ['Found by a new list', '重新列出时发现'],
   resync: ['Resync; nothing changed', 'Resync，对象没有变化'],
   retry: ['Retry; nothing changed', '重试，对象没有变化'],
   program: ['Asked for by the program', '程序要求运行'],
-  other: ['Not known; for example a retry, a timer or another object', '未知，例如重试、定时或其他对象的变化'],
+  other: [
+    'Not known; for example a retry, a timer or another object',
+    '未知，例如重试、定时或其他对象的变化',
+  ],
   preceded: ['Not known; before it:', '未知；运行之前：'],
   retryAfter: ['Retry after {age} of backoff; nothing changed', '退避 {age} 后重试，对象没有变化'],
   after: ['Asked for by the last run', '上次运行要求再运行一次'],
@@ -268,70 +420,135 @@ const texts = {
   clear: ['Clear the filters', '清除筛选'],
   noKeys: [
     'No keys are known. Under controller-runtime, only a controller with harkctrl.Wrap shows its objects.',
-    '没有已知的 key。在 controller-runtime 下，只有使用 harkctrl.Wrap 的控制器才会显示对象。'],
+    '没有已知的 key。在 controller-runtime 下，只有使用 harkctrl.Wrap 的控制器才会显示对象。',
+  ],
   select: ['Select {key}', '选择 {key}'],
   selectAll: ['Select all shown', '选择显示的全部 key'],
 
   // One key
-  isDone: ['Reconciled {age} ago, with the version in the cache.', '{age} 前已按缓存中的版本调谐。'],
+  isDone: [
+    'Reconciled {age} ago, with the version in the cache.',
+    '{age} 前已按缓存中的版本调谐。',
+  ],
   hasSucceeded: ['Its last run succeeded {age} ago.', '上次运行已在 {age} 前成功。'],
-  isDeleted: ['The object was deleted. The last run was {age} ago.', '对象已删除，上次运行在 {age} 前。'],
-  isUnselected: ['The object no longer matches the selectors. The last run was {age} ago.', '对象不再匹配选择器，上次运行在 {age} 前。'],
-  isAbsent: ['The cache has no such object. The last run was {age} ago.', '缓存中没有该对象，上次运行在 {age} 前。'],
-  isAbandoned: ['Not reconciled: the last run failed, and this process does not try again.', '尚未调谐：上次运行失败，本进程不再重试。'],
-  isElsewhere: ['{holder} holds the Lease of this key. Its dashboard shows the result.', '该 key 的 Lease 由 {holder} 持有，结果请看它的仪表盘。'],
-  isVacant: ['No leader is known for this key. The overview says why.', '未发现负责该 key 的 leader，原因见概览。'],
+  isDeleted: [
+    'The object was deleted. The last run was {age} ago.',
+    '对象已删除，上次运行在 {age} 前。',
+  ],
+  isUnselected: [
+    'The object no longer matches the selectors. The last run was {age} ago.',
+    '对象不再匹配选择器，上次运行在 {age} 前。',
+  ],
+  isAbsent: [
+    'The cache has no such object. The last run was {age} ago.',
+    '缓存中没有该对象，上次运行在 {age} 前。',
+  ],
+  isAbandoned: [
+    'Not reconciled: the last run failed, and this process does not try again.',
+    '尚未调谐：上次运行失败，本进程不再重试。',
+  ],
+  isElsewhere: [
+    '{holder} holds the Lease of this key. Its dashboard shows the result.',
+    '该 key 的 Lease 由 {holder} 持有，结果请看它的仪表盘。',
+  ],
+  isVacant: [
+    'No leader is known for this key. The overview says why.',
+    '未发现负责该 key 的 leader，原因见概览。',
+  ],
   heldBy: ['Held by {holder}', '由 {holder} 负责'],
-  isLongDone: ['Reconciled. Its last run is too long ago to be remembered.', '已调谐。上次运行距今太久，没有保留记录。'],
+  isLongDone: [
+    'Reconciled. Its last run is too long ago to be remembered.',
+    '已调谐。上次运行距今太久，没有保留记录。',
+  ],
   isRunning: ['Being reconciled now, for {age}.', '正在调谐，已运行 {age}。'],
   isRunningAgain: [
     'Being reconciled now, for {age}. {n} {n:try|tries} before this one failed.',
-    '正在调谐，已运行 {age}。此前失败了 {n} 次。'],
-  isQueued: ['Not reconciled yet: it has waited for a free worker for {age}.', '尚未调谐：已等待空闲 worker {age}。'],
+    '正在调谐，已运行 {age}。此前失败了 {n} 次。',
+  ],
+  isQueued: [
+    'Not reconciled yet: it has waited for a free worker for {age}.',
+    '尚未调谐：已等待空闲 worker {age}。',
+  ],
   isQueuedBehind: [
     'Not reconciled yet: it has waited for a free worker for {age}; {n} {n:key is|keys are} ahead of it.',
-    '尚未调谐：已等待空闲 worker {age}，前面还有 {n} 个 key。'],
+    '尚未调谐：已等待空闲 worker {age}，前面还有 {n} 个 key。',
+  ],
   isBlocked: [
     'Not reconciled: the workers of {controller} have not started, because they wait for the informer {informer}.',
-    '尚未调谐：{controller} 的 worker 还没启动，正在等待 informer {informer}。'],
+    '尚未调谐：{controller} 的 worker 还没启动，正在等待 informer {informer}。',
+  ],
   isRetrying: [
     'Not reconciled: {n} {n:try has failed|tries in a row have failed}. The next one is in {due}.',
-    '尚未调谐：已连续失败 {n} 次，{due} 后再试。'],
-  isRetryingLater: ['Not reconciled: {n} {n:try has failed|tries in a row have failed}. It is retried after a backoff.', '尚未调谐：已连续失败 {n} 次，退避后再试。'],
-  isUnreconciled: ['This process has not begun a reconcile of this object.', '本进程还没有开始调谐该对象。'],
+    '尚未调谐：已连续失败 {n} 次，{due} 后再试。',
+  ],
+  isRetryingLater: [
+    'Not reconciled: {n} {n:try has failed|tries in a row have failed}. It is retried after a backoff.',
+    '尚未调谐：已连续失败 {n} 次，退避后再试。',
+  ],
+  isUnreconciled: [
+    'This process has not begun a reconcile of this object.',
+    '本进程还没有开始调谐该对象。',
+  ],
   isOutdated: [
     'It has changed since its last run began. harkctrl.NewQueue would show whether it is queued.',
-    '上次运行开始后对象有变化。使用 harkctrl.NewQueue 可以看到它是否在排队。'],
+    '上次运行开始后对象有变化。使用 harkctrl.NewQueue 可以看到它是否在排队。',
+  ],
   hasChanged: ['The object has changed since its last run began.', '上次运行开始后，对象有变化。'],
   isParked: [
     'Not reconciled: parked {age} ago and not retried any more. It runs again when its object or a related one changes{byHand}.',
-    '尚未调谐：{age} 前已搁置，不再重试。对象或相关对象变化{byHand}后才会再运行。'],
+    '尚未调谐：{age} 前已搁置，不再重试。对象或相关对象变化{byHand}后才会再运行。',
+  ],
   orByHand: [', or when you requeue it', '、手动重新入队'],
-  isScheduled: ['Reconciled. Its last run asked for another one, in {due}.', '已调谐。上次运行要求 {due} 后再运行一次。'],
+  isScheduled: [
+    'Reconciled. Its last run asked for another one, in {due}.',
+    '已调谐。上次运行要求 {due} 后再运行一次。',
+  ],
   isWaiting: [
     'Not reconciled: it waits for a cache or the API server, and runs as soon as the wait ends. This counts as no failure.',
-    '尚未调谐：正在等待缓存或 API server，恢复后立即运行，不算作失败。'],
+    '尚未调谐：正在等待缓存或 API server，恢复后立即运行，不算作失败。',
+  ],
   isSkipped: ['Never queued: no change of it led to a run.', '从未入队：它的变化都没有触发运行。'],
   isDropped: [
     'Never queued: a filter dropped {n:its only change|all of its {n} changes}.',
-    '从未入队：它的 {n} 次变化都被过滤条件丢弃。'],
-  isChangedSince: ['Reconciled. The changes below came later, and led to no run.', '已调谐。下列变化发生在此之后，没有触发运行。'],
+    '从未入队：它的 {n} 次变化都被过滤条件丢弃。',
+  ],
+  isChangedSince: [
+    'Reconciled. The changes below came later, and led to no run.',
+    '已调谐。下列变化发生在此之后，没有触发运行。',
+  ],
   changesWithoutRun: ['Changes without a run', '未触发运行的变化'],
-  droppedCount: ['a filter has dropped {n} {n:change|changes}, the last {age} ago', '过滤条件共丢弃 {n} 次变化，最近一次在 {age} 前'],
+  droppedCount: [
+    'a filter has dropped {n} {n:change|changes}, the last {age} ago',
+    '过滤条件共丢弃 {n} 次变化，最近一次在 {age} 前',
+  ],
   terminating: ['Terminating', '删除中'],
-  isTerminating: ['The object is being deleted. No run is due.', '对象正在删除，没有待运行的调谐。'],
-  waitsForFinalizers: ['Its deletion waits for the {n:finalizer|finalizers} {finalizers}.', '删除正在等待 finalizer：{finalizers}。'],
+  isTerminating: [
+    'The object is being deleted. No run is due.',
+    '对象正在删除，没有待运行的调谐。',
+  ],
+  waitsForFinalizers: [
+    'Its deletion waits for the {n:finalizer|finalizers} {finalizers}.',
+    '删除正在等待 finalizer：{finalizers}。',
+  ],
   hasUnwatchedChild: [
     'Its child {child} is not watched: it was written {age} ago with labels that do not match {selectors}.',
-    '子对象 {child} 未被监听：{age} 前写入时的标签不匹配 {selectors}。'],
+    '子对象 {child} 未被监听：{age} 前写入时的标签不匹配 {selectors}。',
+  ],
   orSelector: [' or ', ' 或 '],
-  isLoop: ['It runs in a loop of its own writes and is slowed down: {facts}.', '它因自己的写入而循环运行，已被限速：{facts}。'],
+  isLoop: [
+    'It runs in a loop of its own writes and is slowed down: {facts}.',
+    '它因自己的写入而循环运行，已被限速：{facts}。',
+  ],
   isResting: ['It rests between two runs.', '正在两次运行之间暂停。'],
   isDelayed: ['Its next run is delayed. It is queued in {due}.', '下次运行已推迟，{due} 后入队。'],
-  isStuck: ['Stuck: its reconcile began {age} ago and has not returned.', '卡住了：调谐在 {age} 前开始，至今没有返回。'],
+  isStuck: [
+    'Stuck: its reconcile began {age} ago and has not returned.',
+    '卡住了：调谐在 {age} 前开始，至今没有返回。',
+  ],
   isLimited: [
     'Not reconciled: {n} {n:try has failed|tries in a row have failed}. The next one is due, and waits for the limit of all retries.',
-    '尚未调谐：已连续失败 {n} 次。下次重试已到时间，但受重试总速率限制，仍在等待。'],
+    '尚未调谐：已连续失败 {n} 次。下次重试已到时间，但受重试总速率限制，仍在等待。',
+  ],
   expectedWait: ['It is expected to run in about {wait}.', '预计约 {wait} 后运行。'],
   stillFailing: ['{n:Its last try has|Its last {n} tries have} failed.', '此前已连续失败 {n} 次。'],
   classOnly: ['Class: {class}', '类别：{class}'],
@@ -344,10 +561,19 @@ const texts = {
   stackTime: ['when it became stuck', '记录于发现卡住时'],
   stackPanic: ['of its last panic', '记录于最近一次 panic'],
   stackRecent: ['when all workers were last found busy', '记录于最近一次发现所有 worker 都在忙时'],
-  outOfDate: ['Changes of {informer} have not been seen for {age}: this may be out of date.', '已有 {age} 收不到 {informer} 的变化，以上内容可能已过时。'],
-  notSynced: ['{key} is not known yet: its kind has not been listed.', '暂时查不到 {key}：该类型还没有列出。'],
+  outOfDate: [
+    'Changes of {informer} have not been seen for {age}: this may be out of date.',
+    '已有 {age} 收不到 {informer} 的变化，以上内容可能已过时。',
+  ],
+  notSynced: [
+    '{key} is not known yet: its kind has not been listed.',
+    '暂时查不到 {key}：该类型还没有列出。',
+  ],
   mayExist: ['This page cannot tell whether {key} exists.', '本页无法判断 {key} 是否存在。'],
-  notWatched: ['{key} is not among the objects that this program has cached.', '本程序的缓存中没有 {key}。'],
+  notWatched: [
+    '{key} is not among the objects that this program has cached.',
+    '本程序的缓存中没有 {key}。',
+  ],
   received: ['Received', '已收到'],
   stored: ['Stored', '已存储'],
   delivered: ['Delivered to handler', '已通知回调'],
@@ -369,7 +595,8 @@ const texts = {
   noObject: ['It is not in the cache.', '缓存中没有该对象。'],
   redacted: [
     'Values of Secrets are never shown. The code behind REDACTED/ differs when the value does.',
-    'Secret 的值从不显示。REDACTED/ 后的代码随值变化。'],
+    'Secret 的值从不显示。REDACTED/ 后的代码随值变化。',
+  ],
   copyLink: ['Copy link', '复制链接'],
   copied: ['Link copied', '链接已复制'],
 
@@ -379,23 +606,32 @@ const texts = {
   askRequeue: ['Requeue {n} {n:key|keys}?', '将 {n} 个 key 重新入队？'],
   askParked: [
     '{n:It runs|They run} as soon as a worker is free. Tries are counted from 1 again.',
-    '有空闲 worker 时立即运行，尝试次数从 1 重新计。'],
+    '有空闲 worker 时立即运行，尝试次数从 1 重新计。',
+  ],
   askRetrying: [
     '{n:It runs|They run} as soon as a worker is free, without waiting for the next try.',
-    '有空闲 worker 时立即运行，不再等到下次重试。'],
+    '有空闲 worker 时立即运行，不再等到下次重试。',
+  ],
   askOthers: [
     '{n:It runs|They run} as soon as a worker is free. {n:The object itself is|The objects themselves are} not changed.',
-    '有空闲 worker 时立即运行。对象本身不会改变。'],
+    '有空闲 worker 时立即运行。对象本身不会改变。',
+  ],
   askInTurn: ['{n:It is|They are} added to the queue like a change.', '像普通变化一样加入队列。'],
   andMore: ['and {n} more', '以及另外 {n} 个'],
   token: ['Token', '令牌'],
-  tokenHelp: ['hark prints it when it starts. In your own program, Dashboard.Token returns it.', 'hark 启动时会打印；在自己的程序中由 Dashboard.Token 返回。'],
+  tokenHelp: [
+    'hark prints it when it starts. In your own program, Dashboard.Token returns it.',
+    'hark 启动时会打印；在自己的程序中由 Dashboard.Token 返回。',
+  ],
   cancel: ['Cancel', '取消'],
   doRequeue: ['Requeue', '重新入队'],
   requeued: ['{n} {n:key|keys} requeued', '{n} 个 key 已重新入队'],
   unknown: ['unknown', '找不到'],
   notRequeued: ['{n} not requeued: {why}', '{n} 个未入队：{why}'],
-  readOnly: ['Read-only. To requeue here, start hark with {flag}, or set {option}.', '只读。如需在此重新入队，请在启动 hark 时加上 {flag}，或设置 {option}。'],
+  readOnly: [
+    'Read-only. To requeue here, start hark with {flag}, or set {option}.',
+    '只读。如需在此重新入队，请在启动 hark 时加上 {flag}，或设置 {option}。',
+  ],
 
   // Informers
   informer: ['Informer', 'Informer'],
@@ -408,11 +644,23 @@ const texts = {
   neverListed: ['Nothing has been listed for {age}.', '已有 {age} 未能列出对象。'],
   heardNothing: ['No change has been seen for {age}.', '已有 {age} 收不到变化。'],
   triesFailed: ['{n} {n:try has|tries have} failed.', '已失败 {n} 次。'],
-  startsLater: ['{controllers} {c:does|do} not start before this is solved.', '问题解决前 {controllers} 不会启动。'],
-  goesOn: ['{controllers} {c:goes|go} on with {objects} as of {time}.', '{controllers} 继续使用 {time} 时的数据（{objects}）。'],
-  waitsForCache: ['The cache is stale, so the keys of {controllers} that need it wait.', '缓存已过期，{controllers} 中依赖它的 key 暂缓运行。'],
+  startsLater: [
+    '{controllers} {c:does|do} not start before this is solved.',
+    '问题解决前 {controllers} 不会启动。',
+  ],
+  goesOn: [
+    '{controllers} {c:goes|go} on with {objects} as of {time}.',
+    '{controllers} 继续使用 {time} 时的数据（{objects}）。',
+  ],
+  waitsForCache: [
+    'The cache is stale, so the keys of {controllers} that need it wait.',
+    '缓存已过期，{controllers} 中依赖它的 key 暂缓运行。',
+  ],
   nextTry: ['Next try in {due}.', '{due} 后重试。'],
-  grant: ['This rule in the {role} of the program would solve it:', '在本程序的 {role} 中加入以下规则即可解决：'],
+  grant: [
+    'This rule in the {role} of the program would solve it:',
+    '在本程序的 {role} 中加入以下规则即可解决：',
+  ],
 
   // Keyboard
   shortcuts: ['Keyboard', '键盘快捷键'],
@@ -432,13 +680,16 @@ export const has = name => Object.hasOwn(texts, name);
 
 // t returns a text with its values filled in. Values may be markup.
 export function t(name, values = {}) {
-  const text = texts[name][language.now === 'zh' ? 1 : 0]
-    .replace(/\{(\w+):([^|{}]*)\|((?:[^{}]|\{\w+\})*)\}/g, (_, n, one, many) => values[n] === 1 ? one : many);
+  const text = texts[name][language.now === 'zh' ? 1 : 0].replace(
+    /\{(\w+):([^|{}]*)\|((?:[^{}]|\{\w+\})*)\}/g,
+    (_, n, one, many) => (values[n] === 1 ? one : many),
+  );
   const pieces = text.split(/\{(\w+)\}/); // text, name, text, name, …, text
-  return html`${pieces.map((piece, n) => n % 2 ? show(values[piece]) : piece)}`;
+  return html`${pieces.map((piece, n) => (n % 2 ? show(values[piece]) : piece))}`;
 }
 
-const show = value => typeof value === 'number' ? number(value) : value;
+const show = value => (typeof value === 'number' ? number(value) : value);
 
 // number writes a number with its thousands, and without decimals unless some are asked for: 3,214.
-export const number = (n, decimals = 0) => n.toLocaleString('en-US', { minimumFractionDigits: decimals, maximumFractionDigits: decimals });
+export const number = (n, decimals = 0) =>
+  n.toLocaleString('en-US', { minimumFractionDigits: decimals, maximumFractionDigits: decimals });
