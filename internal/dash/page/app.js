@@ -1,40 +1,51 @@
-// The page: its address says what is shown, the server's state is drawn once a second, and people act.
+// This is the entry point. It picks the view from the address, draws it for
+// each new state, and handles input.
 
-import { html, put } from './html.js';
+import { html, render } from './html.js';
 import { language, number, t } from './text.js';
-import { clock, icon, link, name, span, title, tone, word } from './parts.js';
-import { ask, connect, follow, live, requeue, silence } from './live.js';
+import {
+  clock,
+  displayName,
+  duration,
+  encodePath,
+  icon,
+  link,
+  soft,
+  title,
+  tone,
+} from './parts.js';
+import { connect, follow, getJSON, live, requeue, silence } from './live.js';
 import { drawWires, overview } from './overview.js';
-import { fillIn, first, keysURL, keysView, picked } from './keys.js';
+import { firstPage, keysURL, keysView, picked, syncFields } from './keys.js';
 import { keyView, noKeyView } from './key.js';
 import { informersView } from './informers.js';
 
 const $ = selector => document.querySelector(selector);
 
-// ---- What a reader has chosen stays in the browser. The token stays in its tab.
+// ---- Settings. They stay in the browser, but the token stays only in its tab.
 
-const stored = (name, where = localStorage) => {
+const readSetting = (name, where = localStorage) => {
   try {
     return where.getItem(`hark.${name}`) || '';
   } catch {
     return '';
   }
 };
-const store = (name, value, where = localStorage) => {
+const saveSetting = (name, value, where = localStorage) => {
   try {
     where.setItem(`hark.${name}`, value);
   } catch {
-    /* not allowed */
+    // The browser may refuse to store it, and the page works without it.
   }
 };
 
-language.now = stored('language') || (navigator.language.startsWith('zh') ? 'zh' : 'en');
-let theme = stored('theme') || 'auto';
-let shortcuts = stored('shortcuts') !== 'off';
+language.now = readSetting('language') || (navigator.language.startsWith('zh') ? 'zh' : 'en');
+let theme = readSetting('theme') || 'auto';
+let shortcuts = readSetting('shortcuts') !== 'off';
 
 // The address that the program prints ends in #token=…
 if (location.hash.startsWith('#token=')) {
-  store('token', decodeURIComponent(location.hash.slice('#token='.length)), sessionStorage);
+  saveSetting('token', decodeURIComponent(location.hash.slice('#token='.length)), sessionStorage);
   history.replaceState(null, '', location.pathname + location.search);
 }
 
@@ -56,35 +67,41 @@ function route() {
   };
 }
 
-// source returns where the data of a view come from. The overview needs the state alone.
-function source({ view, id, filters }) {
-  if (view === 'keys')
-    return id ? `api/keys/${id.split('/').map(encodeURIComponent).join('/')}` : keysURL(filters);
+// dataURL returns where the data of a view come from. The overview needs the
+// state alone.
+function dataURL({ view, id, filters }) {
+  if (view === 'keys') return id ? `api/keys/${encodePath(id)}` : keysURL(filters);
   return view === 'informers' ? 'api/informers' : '';
 }
 
-let answer = {}; // to the last question: what it was about, its url, the data or an error
-let asking = false;
+// response is the result of the last request: its page, its url, and data or an
+// error. After a failed refresh it has both, so that the old data stay visible.
+let response = {};
+let isLoading = false;
 
-// load asks for the data of the view. It asks one question at a time, the next one if the address has changed meanwhile.
+// load fetches the data of the view and draws it. It sends one request at a
+// time, and another one if the address has changed meanwhile.
 async function load() {
-  if (asking) return;
-  asking = true;
-  let at, url;
+  if (isLoading) return;
+
+  isLoading = true;
+  let url;
   do {
-    at = route();
-    url = source(at);
+    const at = route();
+    url = dataURL(at);
     if (!url) break;
-    const next = { about: at.view + at.id, url };
+
+    const next = { page: at.view + at.id, url };
     try {
-      next.data = await ask(url);
+      next.data = await getJSON(url);
     } catch (error) {
       next.error = error;
-      if (answer.url === url) next.data = answer.data; // the newest there is
+      if (response.url === url) next.data = response.data;
     }
-    answer = next;
-  } while (source(route()) !== url);
-  asking = false;
+    response = next;
+  } while (dataURL(route()) !== url);
+  isLoading = false;
+
   draw();
 }
 
@@ -94,83 +111,91 @@ const mayRequeue = () => live.status === 'live' && live.state.actions?.includes(
 
 function content(at) {
   const { state } = live;
-  if (!state) return html`<p class="empty">${t('connecting')}</p>`;
-  if (!source(at)) return overview(state, mayRequeue());
-  const { data, error } = answer.about === at.view + at.id ? answer : {};
+  const connecting = html`<p class="empty">${t('connecting')}</p>`;
+  if (!state) return connecting;
+  if (!dataURL(at)) return overview(state, mayRequeue());
+
+  // The last response may belong to the page that the reader has just left.
+  const { data, error } = response.page === at.view + at.id ? response : {};
   if (error?.status === 404 && at.id) return noKeyView(at.id, error);
-  const trouble =
-    error &&
-    html`<p class="answer bad-edge">${t('notRefreshed', { time: clock(data?.time || state.time), error: error.name === 'TimeoutError' ? t('silent') : error.message })}</p>`;
-  if (!data) return trouble || html`<p class="empty">${t('connecting')}</p>`;
-  const view =
-    at.view === 'informers'
-      ? informersView(data, state)
-      : at.id
-        ? keyView(data, mayRequeue())
-        : keysView(answer, at.filters, state, mayRequeue());
-  return html`${trouble}${view}`;
+
+  const warning = error && refreshWarning(error, data?.time || state.time);
+  if (!data) return warning || connecting;
+  if (at.view === 'informers') return html`${warning}${informersView(data, state)}`;
+  if (at.id) return html`${warning}${keyView(data, mayRequeue())}`;
+  return html`${warning}${keysView(response, at.filters, state, mayRequeue())}`;
 }
 
+function refreshWarning(error, since) {
+  const reason = error.name === 'TimeoutError' ? t('silent') : error.message;
+  const text = t('notRefreshed', { time: clock(since), error: reason });
+  return html`<p class="answer bad-edge">${text}</p>`;
+}
+
+const otherLanguage = () => (language.now === 'zh' ? 'en' : 'zh');
+
 function header(at) {
-  const { state, status } = live;
-  const count = (keys, name) => keys[name] || 0;
-  const trouble = {
-    keys: state?.controllers.reduce(
-      (sum, c) => sum + count(c.keys, 'parked') + count(c.keys, 'failing'),
-      0,
-    ),
+  const themeName = t('theme', { theme: t(theme) });
+  const languageName = { en: 'English', zh: '中文' }[otherLanguage()];
+
+  return html`<span class="brand"><b>Hark</b> ${soft(live.state?.program)}</span>
+    <nav>${tabs(at, live.state)}</nav>
+    <span class="push status">${connectionStatus(live)}</span>
+    <button class="plain help" data-do="help" aria-label="${t('shortcuts')}"
+      title="${t('shortcuts')}">?</button>
+    <button class="plain" data-do="theme" aria-label="${themeName}"
+      title="${themeName}">${icon('theme')}</button>
+    <button class="plain" data-do="language" lang="${otherLanguage()}">${languageName}</button>`;
+}
+
+function tabs(at, state) {
+  const failedKeys = c => (c.keys.parked || 0) + (c.keys.failing || 0);
+  const problems = {
+    keys: state?.controllers.reduce((sum, c) => sum + failedKeys(c), 0),
     informers: state?.informers.filter(i => tone(i.state)).length,
   };
-  const tab =
-    name => html`<a href="${link(name === 'overview' ? '' : name)}" ${at.view === name && html`aria-current="page"`}>${t(name)}
-    ${trouble[name] > 0 && html`<span class="badge">${number(trouble[name])}</span>`}</a>`;
-  const now = {
-    connecting: t('connecting'),
-    lost: html`<span class="bad">${icon('silent')} ${t('lost')}</span>`,
-    live:
-      state &&
-      html`${icon('live')} ${t('live')} <span class="soft time">${clock(state.time)}</span>`,
-  };
-  const themeName = t('theme', { theme: t(theme) });
-  return html`<span class="brand"><b>Hark</b> <span class="soft">${state?.program}</span></span>
-    <nav>${['overview', state?.controllers.length !== 0 && 'keys', 'informers'].filter(Boolean).map(tab)}</nav>
-    <span class="push status">${now[status]}</span>
-    <button class="plain help" data-do="help" aria-label="${t('shortcuts')}" title="${t('shortcuts')}">?</button>
-    <button class="plain" data-do="theme" aria-label="${themeName}" title="${themeName}">${icon('theme')}</button>
-    <button class="plain" data-do="language" lang="${language.now === 'zh' ? 'en' : 'zh'}">${language.now === 'zh' ? 'English' : '中文'}</button>`;
+
+  const views = ['overview', state?.controllers.length !== 0 && 'keys', 'informers'];
+  return views.filter(Boolean).map(view => {
+    const href = link(view === 'overview' ? '' : view);
+    const current = at.view === view && html`aria-current="page"`;
+    const badge = problems[view] > 0 && html`<span class="badge">${number(problems[view])}</span>`;
+    return html`<a href="${href}" ${current}>${t(view)} ${badge}</a>`;
+  });
+}
+
+function connectionStatus({ state, status }) {
+  if (status === 'connecting') return t('connecting');
+  if (status === 'lost') return html`<span class="bad">${icon('silent')} ${t('lost')}</span>`;
+  return html`${icon('live')} ${t('live')} <span class="soft time">${clock(state.time)}</span>`;
 }
 
 let focusNext = ''; // what gets the focus once it is there
-let list = '#/keys'; // the address of the last list of keys
+let keyListURL = '#/keys'; // the address of the last list of keys
 
 function draw() {
-  const at = route(),
-    { state, status } = live;
-  if (at.view === 'keys' && !at.id) list = location.hash;
+  const at = route();
+  const { state, status } = live;
+  if (isKeyList(at)) keyListURL = location.hash;
+
   const root = document.documentElement;
   root.lang = language.now === 'zh' ? 'zh-CN' : 'en';
   root.dataset.theme = theme;
-  document.title = [
-    at.id ? title(at.id) : at.view !== 'overview' && source(at) ? t(at.view) : '',
-    state?.program,
-    'Hark',
-  ]
-    .filter(Boolean)
-    .join(' – ');
+  document.title = [pageTitle(at), state?.program, 'Hark'].filter(Boolean).join(' – ');
+
   $('.skip').textContent = t('skip');
-  put($('header'), header(at));
+  render($('header'), header(at));
   $('.banner').hidden = status !== 'lost';
-  if (status === 'lost') {
-    put(
-      $('.banner'),
-      html`${t('lostLong', { program: state?.program || 'Hark', age: html`<b aria-hidden="true">${span(silence())}</b>` })}
-      <button data-do="reconnect">${t('tryNow')}</button>`,
-    );
-  }
-  put($('main'), content(at));
-  $('main').ariaBusy = Boolean(source(at) && answer.url !== source(at));
-  fillIn(at.filters);
+  if (status === 'lost') render($('.banner'), lostBanner(state));
+
+  render($('main'), content(at));
+  $('main').ariaBusy = Boolean(dataURL(at) && response.url !== dataURL(at));
+  syncFields(at.filters);
+
+  // The wires come after the content, because they need the positions of its
+  // boxes.
   if (state) drawWires(state);
+
   const target = focusNext && $(focusNext);
   if (target) {
     target.focus({ preventScroll: true });
@@ -178,7 +203,21 @@ function draw() {
   }
 }
 
-// ---- Acting
+const isKeyList = at => at.view === 'keys' && !at.id;
+
+function pageTitle(at) {
+  if (at.id) return title(at.id);
+  return dataURL(at) ? t(at.view) : '';
+}
+
+function lostBanner(state) {
+  // The age is hidden from screen readers, because it changes every second.
+  const age = html`<b aria-hidden="true">${duration(silence())}</b>`;
+  return html`${t('lostLong', { program: state?.program || 'Hark', age })}
+    <button data-do="reconnect">${t('tryNow')}</button>`;
+}
+
+// ---- Actions
 
 function toast(text) {
   $('.toast').textContent = text;
@@ -188,14 +227,17 @@ function toast(text) {
   }, 4000);
 }
 
-// openDialog shows a dialog. submit, if there is one, is called when somebody agrees; its error is shown in the dialog.
+// openDialog shows a dialog. submit, if there is one, is called when somebody
+// agrees; its error is shown in the dialog.
 function openDialog(markup, submit) {
   const dialog = $('dialog');
   dialog.innerHTML = html`<form method="dialog">${markup}</form>`.text;
+
   const form = dialog.firstChild;
   form.onsubmit = async event => {
     if (event.submitter.value !== 'yes') return;
     event.preventDefault();
+
     event.submitter.disabled = true;
     try {
       await submit(form);
@@ -205,93 +247,128 @@ function openDialog(markup, submit) {
     }
     event.submitter.disabled = false;
   };
+
   dialog.showModal();
 }
 
-// askRequeue asks whether to requeue keys, given as {id, state}. It asks for the token, too, if there is none or it is wrong.
-function askRequeue(keys) {
+// confirmRequeue asks whether to requeue keys, given as {id, state}. It asks
+// for the token, too, if there is none or it is wrong.
+function confirmRequeue(keys) {
   if (!keys.length) return;
-  const known = stored('token', sessionStorage);
-  const all = state => keys.every(k => k.state === state);
-  const effect = all('parked') ? 'askParked' : all('retrying') ? 'askRetrying' : 'askOthers';
-  const isForeign = live.state.controllers.some(c => c.foreignQueue);
-  openDialog(
-    html`<h2 id="question">${t('askRequeue', { n: keys.length })}</h2>
-    <p>${t(isForeign ? 'askInTurn' : effect, { n: keys.length })}</p>
-    <ul>${keys.slice(0, 5).map(k => html`<li class="cut">${icon(k.state)} ${title(k.id)}</li>`)}
-      ${keys.length > 5 && html`<li class="soft">${t('andMore', { n: keys.length - 5 })}</li>`}</ul>
-    <p class="token" ${known && html`hidden`}><label>${t('token')} <span class="soft">${t('tokenHelp')}</span>
-      <input type="password" name="token" autocomplete="off"></label></p>
-    <p class="bad" role="alert"></p>
-    <div class="row"><button value="">${t('cancel')}</button><button class="main" value="yes" ${known && html`autofocus`}>${t('doRequeue')}</button></div>`,
-    async form => {
-      const token = form.token.value.trim() || known;
-      try {
-        const { requeued, left = [] } = await requeue(
-          keys.map(k => k.id),
-          token,
-        );
-        store('token', token, sessionStorage);
-        picked.clear();
-        toast(
-          html`${t('requeued', { n: requeued })}${left.length > 0 && html`. ${t('notRequeued', { n: left.length, why: name(left[0].why) })}`}`,
-        );
-        load();
-      } catch (error) {
-        if (error.status === 401) form.querySelector('.token').hidden = false;
-        throw error;
-      }
-    },
-  );
+
+  const knownToken = readSetting('token', sessionStorage);
+  openDialog(requeueForm(keys, knownToken), form => submitRequeue(form, keys, knownToken));
 }
 
+function requeueForm(keys, knownToken) {
+  const items = keys
+    .slice(0, 5)
+    .map(k => html`<li class="cut">${icon(k.state)} ${title(k.id)}</li>`);
+  const more = keys.length - items.length;
+  const submit = html`<button class="main" value="yes"
+    ${knownToken && html`autofocus`}>${t('doRequeue')}</button>`;
+
+  return html`<h2 id="question">${t('askRequeue', { n: keys.length })}</h2>
+    <p>${t(requeueEffect(keys), { n: keys.length })}</p>
+    <ul>${items} ${more > 0 && html`<li class="soft">${t('andMore', { n: more })}</li>`}</ul>
+    <p class="token" ${knownToken && html`hidden`}><label>${t('token')} ${soft(t('tokenHelp'))}
+      <input type="password" name="token" autocomplete="off"></label></p>
+    <p class="bad" role="alert"></p>
+    <div class="row"><button value="">${t('cancel')}</button>${submit}</div>`;
+}
+
+function requeueEffect(keys) {
+  if (live.state.controllers.some(c => c.foreignQueue)) return 'askInTurn';
+  if (keys.every(k => k.state === 'parked')) return 'askParked';
+  if (keys.every(k => k.state === 'retrying')) return 'askRetrying';
+  return 'askOthers';
+}
+
+async function submitRequeue(form, keys, knownToken) {
+  const token = form.token.value.trim() || knownToken;
+  const ids = keys.map(k => k.id);
+
+  try {
+    const { requeued, left = [] } = await requeue(ids, token);
+    saveSetting('token', token, sessionStorage);
+    picked.clear();
+
+    const refused =
+      left.length > 0 &&
+      html`. ${t('notRequeued', { n: left.length, why: displayName(left[0].why) })}`;
+    toast(html`${t('requeued', { n: requeued })}${refused}`);
+
+    load();
+  } catch (error) {
+    if (error.status === 401) form.querySelector('.token').hidden = false;
+    throw error;
+  }
+}
+
+// A click on an element with data-do="NAME" calls the action of that name with
+// the element.
 const actions = {
   skip() {
     $('main').focus();
   },
+
   reconnect() {
     connect();
   },
+
   theme() {
-    store('theme', (theme = { auto: 'light', light: 'dark', dark: 'auto' }[theme]));
+    theme = { auto: 'light', light: 'dark', dark: 'auto' }[theme];
+    saveSetting('theme', theme);
   },
+
   language() {
-    store('language', (language.now = language.now === 'zh' ? 'en' : 'zh'));
+    language.now = otherLanguage();
+    saveSetting('language', language.now);
   },
+
   async copy() {
     await navigator.clipboard.writeText(location.href);
     toast(t('copied'));
   },
+
   requeueOne({ dataset: { id, state } }) {
-    askRequeue([{ id, state }]);
+    confirmRequeue([{ id, state }]);
   },
+
   requeuePicked() {
-    askRequeue([...picked].map(([id, state]) => ({ id, state })));
+    confirmRequeue([...picked].map(([id, state]) => ({ id, state })));
   },
+
   async requeueAll({ dataset: { filters } }) {
-    askRequeue((await ask(`api/keys?${filters}&limit=500`)).keys);
+    const { keys } = await getJSON(`api/keys?${filters}&limit=500`);
+    confirmRequeue(keys);
   },
+
+  // Clicks on a column cycle through ascending, descending and the default
+  // order.
   sort({ dataset: { by } }) {
-    // by this column, then the other way round, then as before
-    const { filters } = route(),
-      again = filters.sort === by;
-    location.hash = link('keys', {
-      ...first(filters),
-      sort: again && filters.desc ? '' : by,
-      desc: again && !filters.desc ? 'true' : '',
-    });
+    const { filters } = route();
+    const isSorted = filters.sort === by;
+    const sort = isSorted && filters.desc ? '' : by;
+    const desc = isSorted && !filters.desc ? 'true' : '';
+    location.hash = link('keys', { ...firstPage(filters), sort, desc });
   },
+
   help() {
-    const keys = {
+    const texts = {
       '/': 'toSearch',
       '1 2 3': 'toViews',
       'j k': 'toMove',
       r: 'toRequeue',
       Esc: 'toBack',
     };
+    const kbd = key => html`<kbd>${key}</kbd>`;
+    const item = ([keys, text]) => html`<li>${keys.split(' ').map(kbd)} ${t(text)}</li>`;
+
     openDialog(html`<h2 id="question">${t('shortcuts')}</h2>
-      <ul>${Object.entries(keys).map(([keys, name]) => html`<li>${keys.split(' ').map(key => html`<kbd>${key}</kbd>`)} ${t(name)}</li>`)}</ul>
-      <label><input type="checkbox" data-shortcuts ${shortcuts && html`checked`}> ${t('useShortcuts')}</label>
+      <ul>${Object.entries(texts).map(item)}</ul>
+      <label><input type="checkbox" data-shortcuts ${shortcuts && html`checked`}>
+        ${t('useShortcuts')}</label>
       <div class="row"><button value="">${t('close')}</button></div>`);
   },
 };
@@ -300,6 +377,7 @@ document.addEventListener('click', async event => {
   const element = event.target.closest('[data-do]');
   if (!element) return;
   if (element.hash) event.preventDefault();
+
   try {
     await actions[element.dataset.do](element);
   } catch (error) {
@@ -310,14 +388,16 @@ document.addEventListener('click', async event => {
 
 document.addEventListener('input', ({ target }) => {
   const { filter, pick } = target.dataset;
+
   if (filter) {
     history.replaceState(
       null,
       '',
-      link('keys', { ...first(route().filters), [filter]: target.value }),
+      link('keys', { ...firstPage(route().filters), [filter]: target.value }),
     );
     load();
   }
+
   if (pick) {
     const boxes =
       pick === '*' ? document.querySelectorAll('[data-pick]:not([data-pick="*"])') : [target];
@@ -327,67 +407,88 @@ document.addEventListener('input', ({ target }) => {
     }
     draw();
   }
-  if (target.dataset.shortcuts !== undefined)
-    store('shortcuts', (shortcuts = target.checked) ? 'on' : 'off');
+
+  if (target.dataset.shortcuts !== undefined) {
+    shortcuts = target.checked;
+    saveSetting('shortcuts', shortcuts ? 'on' : 'off');
+  }
 });
 
 document.addEventListener('keydown', event => {
-  if (event.ctrlKey || event.metaKey || event.altKey || $('dialog').open) return;
-  const typing = /^(INPUT|SELECT)$/.test(event.target.nodeName) && event.target.type !== 'checkbox';
-  if (event.key !== 'Escape' && (typing || !shortcuts)) return;
-  const links = [...document.querySelectorAll('.cards .name a')],
-    at = links.indexOf(document.activeElement),
-    { view, id } = route();
-  const go = path => {
-    location.hash = link(path);
-  };
-  const does = {
-    '/': () => {
-      if (view !== 'keys' || id) go('keys');
-      focusNext = '[type=search]';
-      draw();
-    },
-    1: () => go(''),
-    2: () => go('keys'),
-    3: () => go('informers'),
+  const hasModifier = event.ctrlKey || event.metaKey || event.altKey;
+  if (hasModifier || $('dialog').open) return;
+
+  const isTyping =
+    /^(INPUT|SELECT)$/.test(event.target.nodeName) && event.target.type !== 'checkbox';
+  const isEnabled = event.key === 'Escape' || (shortcuts && !isTyping);
+  if (!isEnabled) return;
+
+  const handlers = {
+    '/': focusSearch,
+    1: () => navigate(''),
+    2: () => navigate('keys'),
+    3: () => navigate('informers'),
     '?': () => actions.help(),
-    j: () => links[at + 1]?.focus(),
-    k: () => links[at - 1]?.focus(),
+    j: () => moveFocus(1),
+    k: () => moveFocus(-1),
     r: () => $('[data-do^=requeue]')?.click(),
     Escape: () => {
-      if (typing) event.target.blur();
-      else if (id) location.hash = list;
+      if (isTyping) event.target.blur();
+      else if (route().id) location.hash = keyListURL;
     },
-  }[event.key];
-  if (!does) return;
+  };
+  const handler = handlers[event.key];
+  if (!handler) return;
+
   event.preventDefault();
-  does();
+  handler();
 });
 
-// ---- Beginning
+function navigate(path) {
+  location.hash = link(path);
+}
+
+function focusSearch() {
+  if (!isKeyList(route())) navigate('keys');
+  focusNext = '[type=search]';
+  draw();
+}
+
+function moveFocus(offset) {
+  const links = [...document.querySelectorAll('.cards .name a')];
+  links[links.indexOf(document.activeElement) + offset]?.focus();
+}
+
+// ---- Startup
 
 let shown = route(); // the view that has been drawn
 
 addEventListener('hashchange', () => {
-  const at = route(),
-    moved = at.view !== shown.view || at.id !== shown.id;
+  const at = route();
+  const isNewPage = at.view !== shown.view || at.id !== shown.id;
   shown = at;
-  if (moved) {
+
+  if (isNewPage) {
     picked.clear();
     scrollTo(0, 0);
+
     // This event can come after the shortcut for the search has set the focus.
-    if (at.view !== 'keys' || at.id || document.activeElement?.type !== 'search')
-      focusNext ||= 'h1';
+    const isSearching = isKeyList(at) && document.activeElement?.type === 'search';
+    if (!isSearching) focusNext ||= 'h1';
   }
+
   load();
   draw();
 });
+
 addEventListener('resize', () => live.state && drawWires(live.state));
 
 let states = 0;
 follow(fresh => {
-  if (fresh && ++states % 2 === 0) load();
+  if (fresh) states++;
+  if (fresh && states % 2 === 0) load();
   draw();
 });
+
 load();
 draw();

@@ -1,40 +1,57 @@
-// The informers, those in trouble first, each with what follows from it and what to do.
+// The informers, those in trouble first, each with what follows from it and
+// what to do.
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { age, cell, clock, link, rate, size, tone, until, word } from './parts.js';
+import { age, cell, clock, link, rate, size, soft, stateLabel, tone, until } from './parts.js';
 
 export function informersView(data, state) {
   const controllers = new Set(state.controllers.map(c => c.name));
-  const severity = i => ['bad', 'warn'].indexOf(tone(i.state) || 'none') >>> 0;
-  const sorted = [...data.informers].sort((a, b) => severity(a) - severity(b));
+  const rank = i => ({ bad: 0, warn: 1 })[tone(i.state)] ?? 2;
+  const sorted = [...data.informers].sort((a, b) => rank(a) - rank(b));
+
+  const numberHeader = column => html`<th class="num">${t(column)}</th>`;
+  const figures = ['count', 'size', 'events', 'lastEvent', 'relists'].map(numberHeader);
+  const headers = html`<th>${t('state')}</th>${numberHeader('age')}<th>${t('informer')}</th>
+    ${figures}<th>${t('users')}</th>`;
+
   return html`<h1 class="hidden" tabindex="-1">${t('informers')}</h1>
-    <table class="informers cards"><thead><tr><th>${t('state')}</th><th class="num">${t('age')}</th><th>${t('informer')}</th>
-      ${['count', 'size', 'events', 'lastEvent', 'relists'].map(column => html`<th class="num">${t(column)}</th>`)}<th>${t('users')}</th></tr></thead>
+    <table class="informers cards"><thead><tr>${headers}</tr></thead>
     <tbody>${sorted.map(i => row(i, data, controllers))}</tbody></table>`;
 }
 
 function row(i, data, controllers) {
   const why = tone(i.state) && explain(i, data);
+  const isClusterWide = /^(all namespaces|cluster)$/.test(i.scope);
+  const lastEvent = i.lastEvent ? age(i.lastEvent, data) : '–';
+  const figures = [
+    cell('count', number(i.objects || 0)),
+    cell('size', size(i.bytes || 0)),
+    cell('events', rate(i.eventsPerSecond || 0)),
+  ];
+  const userLink = name =>
+    controllers.has(name)
+      ? html`<a href="${link('keys', { controller: name })}">${name}</a>`
+      : name;
+
   return html`<tr data-key="${i.id}" class="${why && 'has-why'}">
-    <td class="c-state">${word(i.state)}</td>${cell('age', age(i.since, data))}
-    <td class="name"><b>${i.id}</b> ${!/^(all namespaces|cluster)$/.test(i.scope) && html`<span class="soft">${i.scope}</span>`}</td>
-    ${cell('count', number(i.objects || 0))}${cell('size', size(i.bytes || 0))}${cell('events', rate(i.eventsPerSecond || 0))}
-    ${cell('lastEvent', i.lastEvent ? age(i.lastEvent, data) : '–')}${cell('relists', number(i.counts?.relists || 0))}
-    <td>${users(i).map(
-      (name, n) =>
-        html`${n > 0 && t('and')}${
-          controllers.has(name)
-            ? html`<a href="${link('keys', { controller: name })}">${name}</a>`
-            : name
-        }`,
-    )}</td></tr>
-    ${why && html`<tr data-key="${i.id} why" class="why"><td colspan="9"><div class="answer ${tone(i.state)}-edge">${why}</div></td></tr>`}`;
+    <td class="c-state">${stateLabel(i.state)}</td>${cell('age', age(i.since, data))}
+    <td class="name"><b>${i.id}</b> ${!isClusterWide && soft(i.scope)}</td>
+    ${figures}
+    ${cell('lastEvent', lastEvent)}${cell('relists', number(i.counts?.relists || 0))}
+    <td>${users(i).map((name, n) => [n > 0 && t('and'), userLink(name)])}</td></tr>
+    ${why && explanationRow(i, why)}`;
+}
+
+function explanationRow(i, why) {
+  const box = html`<div class="answer ${tone(i.state)}-edge">${why}</div>`;
+  return html`<tr data-key="${i.id} why" class="why"><td colspan="9">${box}</td></tr>`;
 }
 
 const users = i => (i.handlers || []).map(h => h.controller).filter(Boolean);
 
-// explain says since when an informer receives nothing, what follows, and what to do.
+// explain says since when an informer receives nothing, what follows, and what
+// to do.
 function explain(i, data) {
   const names = users(i);
   const values = {
@@ -45,19 +62,27 @@ function explain(i, data) {
     c: names.length,
     objects: t('objects', { n: i.objects || 0 }),
   };
+
+  const effectOnceSynced = i.stale && !i.allowStale ? 'waitsForCache' : 'goesOn';
   const sentences = [
     t(i.synced ? 'heardNothing' : 'neverListed', values),
     values.n > 0 && t('triesFailed', values),
-    names.length > 0 &&
-      t(!i.synced ? 'startsLater' : i.stale && !i.allowStale ? 'waitsForCache' : 'goesOn', values),
+    names.length > 0 && t(i.synced ? effectOnceSynced : 'startsLater', values),
     i.retry && t('nextTry', { due: until(i.retry, data) }),
   ];
+
   return html`<p>${sentences.filter(Boolean).map(sentence => [sentence, t('space')])}</p>
     ${i.reason?.message && html`<code>${i.reason.message}</code>`}
-    ${i.state === 'forbidden' && html`<p>${t('grant', { role: i.scope.startsWith('namespace ') ? 'Role' : 'ClusterRole' })}</p><pre>${rule(i.resource)}</pre>`}`;
+    ${i.state === 'forbidden' && rbacAdvice(i)}`;
 }
 
-function rule(name) {
-  const [resource, ...group] = name.split('.');
-  return `- apiGroups: ["${group.join('.')}"]\n  resources: ["${resource}"]\n  verbs: ["get", "list", "watch"]`;
+function rbacAdvice(i) {
+  const role = i.scope.startsWith('namespace ') ? 'Role' : 'ClusterRole';
+  const [resource, ...group] = i.resource.split('.');
+  const rule = [
+    `- apiGroups: ["${group.join('.')}"]`,
+    `  resources: ["${resource}"]`,
+    '  verbs: ["get", "list", "watch"]',
+  ];
+  return html`<p>${t('grant', { role })}</p><pre>${rule.join('\n')}</pre>`;
 }

@@ -1,137 +1,167 @@
-// One key: the answer to "why is it not reconciled?", how far its newest change has come, its runs, its object.
+// One key: the answer to "why is it not reconciled?", how far its newest change
+// has come, its runs, its object.
 
 import { html } from './html.js';
 import { t } from './text.js';
 import {
-  about,
   age,
-  because,
+  causeSummary,
   change,
   clock,
+  displayName,
+  duration,
   icon,
   isOnlyTerminating,
   keyState,
   link,
   loopFacts,
-  name,
+  namespacedName,
+  note,
   outcome,
-  span,
-  split,
+  roughDuration,
+  soft,
+  splitID,
+  stateLabel,
   title,
   tone,
   until,
   value,
-  word,
 } from './parts.js';
 
 export function keyView(k, mayRequeue) {
-  const { controller } = split(k.id);
-  const deleted = k.state === 'done' && k.kind && !k.object;
-  const edge = k.waitsFor
-    ? 'bad'
-    : tone(k.stuck ? 'stuck' : k.state) || tone(k.loop ? 'loop' : k.failing && 'failing');
-  const canRunSooner =
-    k.state === 'queued'
-      ? k.class !== 'urgent' && !k.waitsFor
-      : !deleted && !/^(running|elsewhere|abandoned)$/.test(k.state);
-  return html`${crumbs(controller)}
-    <div class="row"><h1 tabindex="-1">${title(k.id)}</h1><span class="soft">${k.kind}</span>${!deleted && keyState(k)}
-      <span class="push row"><button data-do="copy">${t('copyLink')}</button>
-        ${
-          mayRequeue &&
-          canRunSooner &&
-          html`<button class="main" data-do="requeueOne" data-id="${k.id}"
-          data-state="${k.state}">${t('runNow')}</button>`
-        }</span></div>
-    <div class="answer ${edge}-edge"><p><b>${answer(k, controller, mayRequeue)}</b></p>
-      ${k.failing && k.state === 'queued' && html`<p>${t('stillFailing', { n: k.tries || 1 })}</p>`}${k.error && html`<code>${k.error}</code>`}
-      ${k.object?.finalizers && html`<p>${t('waitsForFinalizers', { n: k.object.finalizers.length, finalizers: html`<code>${k.object.finalizers.join(', ')}</code>` })}</p>`}
-      ${k.changed && k.state !== 'outdated' && html`<p>${t('hasChanged')}</p>`}
-      ${k.frequentRuns && html`<p>${t('runsOften', { key: title(k.id), n: k.frequentRuns })}</p>`}
-      ${k.missingObject && html`<p>${t('hasReadMissing', { object: html`<b>${k.missingObject}</b>` })}</p>`}
-      ${k.unwatchedChildren?.map(child => unwatchedView(child, k))}
-      ${k.loop && html`<p>${t('isLoop', { facts: loopFacts(k.loop) })}</p>`}
-      ${k.class && !k.waitsFor && html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', { class: name(`class.${k.class}`), lane: k.lane })}</p>`}
-      ${k.stale?.map(s => html`<p class="bad">${t('outOfDate', { informer: html`<a href="${link('informers')}">${s.informer}</a>`, age: age(s.since, k) })}</p>`)}</div>
-    ${
-      k.stack &&
-      html`<section class="stuck"><h2>${t('stack')} <span class="soft">${t(k.stuck ? 'stackTime' : k.state === 'running' ? 'stackRecent' : 'stackPanic')}</span></h2>
-      <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`
-    }
-    ${
-      k.steps?.received &&
-      html`<ol class="steps">${steps(k).map(
-        s => html`<li class="${s.icon === 'toCome' && 'to-come'}">
-      <span class="${tone(s.icon)}">${icon(s.icon)}</span><b>${s.title}</b> <span class="soft">${s.detail}</span></li>`,
-      )}</ol>`
-    }
-    ${
-      k.dropped?.unreconciled &&
-      html`<section class="unreconciled"><h2>${t('changesWithoutRun')}
-      <span class="soft">${t('droppedCount', { n: k.dropped.count, age: age(k.dropped.last, k) })}</span></h2>
-      <ul>${k.dropped.unreconciled.map(causeView)}</ul></section>`
-    }
-    ${
-      k.reads &&
-      html`<section class="reads"><h2>${t('reads')} <span class="soft">${t('readsHint')}</span></h2>
-      <ul>${k.reads.map(readView)}${k.moreReads && html`<li class="soft">${t('moreReads', { n: k.moreReads })}</li>`}</ul></section>`
-    }
+  const { controller } = splitID(k.id);
+  return html`${breadcrumbs(controller)}
+    ${heading(k, mayRequeue)}
+    ${summary(k, controller, mayRequeue)}
+    ${k.stack && stackSection(k)}
+    ${k.steps?.received && html`<ol class="steps">${steps(k).map(stepView)}</ol>`}
+    ${k.dropped?.unreconciled && unreconciledSection(k)}
+    ${k.reads && readsSection(k)}
     <div class="halves">
-      <section><h2>${t('runs')} <span class="soft">${k.runs?.length > 1 && t('newestFirst')}</span></h2>
-        ${k.runs?.length ? runs(k) : html`<p class="soft">${t('noRuns')}</p>`}</section>
-      ${
-        k.kind &&
-        html`<section><h2>${t('object')} <span class="soft">${k.object && t('asStored', { version: k.object.resourceVersion })}</span></h2>
-        ${k.object ? object(k) : html`<p class="soft">${t('noObject')}</p>`}</section>`
-      }</div>`;
+      ${runsSection(k)}
+      ${k.kind && objectSection(k)}</div>`;
+}
+
+const isDeleted = k => k.state === 'done' && k.kind && !k.object;
+
+function canRunSooner(k) {
+  if (k.state === 'queued') return k.class !== 'urgent' && !k.waitsFor;
+  return !isDeleted(k) && !['running', 'elsewhere', 'abandoned'].includes(k.state);
+}
+
+function heading(k, mayRequeue) {
+  const state = !isDeleted(k) && keyState(k);
+  const runNow = html`<button class="main" data-do="requeueOne" data-id="${k.id}"
+    data-state="${k.state}">${t('runNow')}</button>`;
+
+  return html`<div class="row"><h1 tabindex="-1">${title(k.id)}</h1>${soft(k.kind)}${state}
+    <span class="push row"><button data-do="copy">${t('copyLink')}</button>
+      ${mayRequeue && canRunSooner(k) && runNow}</span></div>`;
+}
+
+const paragraph = (text, values) => html`<p>${t(text, values)}</p>`;
+const informersLink = text => html`<a href="${link('informers')}">${text}</a>`;
+
+function summary(k, controller, mayRequeue) {
+  const headline = explain(k, controller, mayRequeue);
+  const isStillFailing = k.failing && k.state === 'queued';
+  const error = k.error && html`<code>${k.error}</code>`;
+
+  return html`<div class="answer ${summaryTone(k)}-edge"><p><b>${headline}</b></p>
+    ${isStillFailing && paragraph('stillFailing', { n: k.tries || 1 })}${error}
+    ${k.object?.finalizers && finalizersView(k.object.finalizers)}
+    ${k.changed && k.state !== 'outdated' && paragraph('hasChanged')}
+    ${k.frequentRuns && paragraph('runsOften', { key: title(k.id), n: k.frequentRuns })}
+    ${k.missingObject && paragraph('hasReadMissing', { object: html`<b>${k.missingObject}</b>` })}
+    ${k.unwatchedChildren?.map(child => unwatchedView(child, k))}
+    ${k.loop && paragraph('isLoop', { facts: loopFacts(k.loop) })}
+    ${k.class && !k.waitsFor && classView(k)}
+    ${k.stale?.map(cache => staleView(cache, k))}</div>`;
+}
+
+function summaryTone(k) {
+  if (k.waitsFor) return 'bad';
+  return tone(k.stuck ? 'stuck' : k.state) || tone(k.loop ? 'loop' : k.failing && 'failing');
+}
+
+function finalizersView(names) {
+  const finalizers = html`<code>${names.join(', ')}</code>`;
+  return paragraph('waitsForFinalizers', { n: names.length, finalizers });
+}
+
+function classView(k) {
+  const values = { class: displayName(`class.${k.class}`), lane: k.lane };
+  return html`<p class="soft place">${t(k.lane ? 'classAndLane' : 'classOnly', values)}</p>`;
+}
+
+function staleView({ informer, since }, k) {
+  const values = { informer: informersLink(informer), age: age(since, k) };
+  return html`<p class="bad">${t('outOfDate', values)}</p>`;
+}
+
+function stackSection(k) {
+  let hint = 'stackPanic';
+  if (k.stuck) hint = 'stackTime';
+  else if (k.state === 'running') hint = 'stackRecent';
+
+  return html`<section class="stuck"><h2>${t('stack')} ${soft(t(hint))}</h2>
+    <pre class="yaml" tabindex="0" aria-label="${t('stack')}">${k.stack}</pre></section>`;
+}
+
+function unreconciledSection(k) {
+  const hint = t('droppedCount', { n: k.dropped.count, age: age(k.dropped.last, k) });
+  return html`<section class="unreconciled"><h2>${t('changesWithoutRun')} ${soft(hint)}</h2>
+    <ul>${k.dropped.unreconciled.map(causeView)}</ul></section>`;
+}
+
+function readsSection(k) {
+  const more = k.moreReads && html`<li class="soft">${t('moreReads', { n: k.moreReads })}</li>`;
+  return html`<section class="reads"><h2>${t('reads')} ${soft(t('readsHint'))}</h2>
+    <ul>${k.reads.map(readView)}${more}</ul></section>`;
+}
+
+function runsSection(k) {
+  return html`<section><h2>${t('runs')} ${soft(k.runs?.length > 1 && t('newestFirst'))}</h2>
+    ${k.runs?.length ? runs(k) : note(t('noRuns'))}</section>`;
+}
+
+function objectSection(k) {
+  const hint = k.object && t('asStored', { version: k.object.resourceVersion });
+  return html`<section><h2>${t('object')} ${soft(hint)}</h2>
+    ${k.object ? objectView(k) : note(t('noObject'))}</section>`;
 }
 
 // noKeyView is shown when the program does not know the key.
-export const noKeyView = (
-  id,
-  error,
-) => html`${crumbs(split(id).controller)}<h1 tabindex="-1">${title(id)}</h1>
-  <div class="answer"><p><b>${t({ 'not-synced': 'notSynced', 'not-watched': 'notWatched' }[error.code] || 'mayExist', { key: title(id) })}</b></p><code>${error.message}</code></div>`;
+export function noKeyView(id, error) {
+  const texts = { 'not-synced': 'notSynced', 'not-watched': 'notWatched' };
+  const headline = t(texts[error.code] || 'mayExist', { key: title(id) });
+  return html`${breadcrumbs(splitID(id).controller)}<h1 tabindex="-1">${title(id)}</h1>
+    <div class="answer"><p><b>${headline}</b></p><code>${error.message}</code></div>`;
+}
 
-const crumbs = controller => html`<p class="soft"><a href="${link('keys')}">${t('keys')}</a> /
+const breadcrumbs = controller => html`<p class="soft"><a href="${link('keys')}">${t('keys')}</a> /
   <a href="${link('keys', { controller })}">${controller}</a></p>`;
 
-// answer says in a sentence or two why a key is or is not reconciled.
-function answer(k, controller, mayRequeue) {
+// explain says in a sentence or two why a key is or is not reconciled.
+function explain(k, controller, mayRequeue) {
   const values = {
     age: age(k.since, k),
     due: k.next && until(k.next, k),
     n: k.tries,
     byHand: mayRequeue && t('orByHand'),
   };
+
   if (k.stuck) return t('isStuck', values);
   if (k.limited) return t('isLimited', values);
   if (isOnlyTerminating(k)) return t('isTerminating');
+
   switch (k.state) {
     case 'done':
-      if (!k.kind) return t('hasSucceeded', values);
-      if (k.object && k.dropped?.unreconciled) return t('isChangedSince');
-      if (k.object && k.since && (k.changed || k.stale)) return t('hasSucceeded', values);
-      return t(
-        !k.object
-          ? { deleted: 'isDeleted', unselected: 'isUnselected' }[k.runs[0]?.absence] || 'isAbsent'
-          : k.since
-            ? 'isDone'
-            : 'isLongDone',
-        values,
-      );
+      return explainDone(k, values);
     case 'running':
       return t(k.tries ? 'isRunningAgain' : 'isRunning', values);
     case 'queued':
-      if (k.waitsFor)
-        return t('isBlocked', {
-          controller,
-          informer: html`<a href="${link('informers')}">${k.waitsFor.join(', ')}</a>`,
-        });
-      return [
-        t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead }),
-        k.wait > 0 && [t('space'), t('expectedWait', { wait: about(k.wait) })],
-      ];
+      return explainQueued(k, controller, values);
     case 'retrying':
       return t(k.next ? 'isRetrying' : 'isRetryingLater', values);
     case 'unreconciled':
@@ -153,112 +183,156 @@ function answer(k, controller, mayRequeue) {
     case 'skipped':
       return k.dropped ? t('isDropped', { n: k.dropped.count }) : t('isSkipped');
     default:
-      return name(k.state);
+      return displayName(k.state);
   }
 }
 
-// steps says how far the newest change has come. The first step that is not done tells why the key is not reconciled.
+function explainDone(k, values) {
+  if (!k.kind) return t('hasSucceeded', values);
+  if (!k.object) {
+    const texts = { deleted: 'isDeleted', unselected: 'isUnselected' };
+    return t(texts[k.runs[0]?.absence] || 'isAbsent', values);
+  }
+
+  if (k.dropped?.unreconciled) return t('isChangedSince');
+  if (!k.since) return t('isLongDone', values);
+  return t(k.changed || k.stale ? 'hasSucceeded' : 'isDone', values);
+}
+
+function explainQueued(k, controller, values) {
+  if (k.waitsFor) {
+    return t('isBlocked', { controller, informer: informersLink(k.waitsFor.join(', ')) });
+  }
+
+  const position = t(k.ahead ? 'isQueuedBehind' : 'isQueued', { ...values, n: k.ahead });
+  const estimate = k.wait > 0 && [t('space'), t('expectedWait', { wait: roughDuration(k.wait) })];
+  return [position, estimate];
+}
+
+// steps says how far the newest change has come. The first step that is not
+// done tells why the key is not reconciled.
 function steps(k) {
-  const times = k.steps,
-    lasting = t('forAge', { age: age(k.since, k) });
-  const done = [{ icon: 'done', title: t('received'), detail: clock(times.received) }];
-  const way = ['stored', 'delivered', 'queued', 'started'];
-  const reached = way.filter(step => times[step] !== undefined);
-  for (const step of reached)
-    done.push({ icon: 'done', title: stepName(step), detail: after(times[step]) });
-  const toCome = names => names.map(step => ({ icon: 'toCome', title: stepName(step) }));
+  const order = ['stored', 'delivered', 'queued', 'started'];
+  const reached = order.filter(name => k.steps[name] !== undefined);
+  const list = [
+    step('done', t('received'), clock(k.steps.received)),
+    ...reached.map(name => step('done', stepName(name), after(k.steps[name]))),
+  ];
+  if (k.steps.ended !== undefined) return [...list, resultStep(k), ...stepsAfterRun(k)];
 
-  if (times.ended === undefined) {
-    const last = done.at(-1);
-    if (k.state === 'running')
-      Object.assign(last, { icon: 'running', title: t('running'), detail: lasting });
-    if (k.state === 'queued')
-      Object.assign(last, { icon: 'queued', title: t('queued'), detail: lasting });
-    if (k.waitsFor)
-      done.push({
-        icon: 'not-started',
-        title: t('not-started'),
-        detail: t('waitsFor', { informer: k.waitsFor.join(', ') }),
-      });
-    if (k.state === 'waiting') done.push({ icon: 'waiting', title: t('waiting') });
-    if (k.state === 'skipped') done.push({ icon: 'skipped', title: t('dropped') });
-    return [...done, ...toCome([...way.slice(reached.length), 'succeeded'])];
+  // A key that is queued or running has not finished the last step that it has
+  // reached.
+  if (isActive(k)) list[list.length - 1] = activeStep(k);
+  if (k.waitsFor) {
+    const detail = t('waitsFor', { informer: k.waitsFor.join(', ') });
+    list.push(step('not-started', t('not-started'), detail));
   }
+  if (k.state === 'waiting') list.push(step('waiting', t('waiting')));
+  if (k.state === 'skipped') list.push(step('skipped', t('dropped')));
 
-  if (k.tries)
-    done.push({ icon: 'failed', title: t('failed'), detail: t('times', { n: k.tries }) });
-  else if (k.error && k.state !== 'waiting') done.push({ icon: 'failed', title: t('failed') });
-  else done.push({ icon: 'done', title: t('succeeded'), detail: after(times.ended) });
-  if (k.state === 'running' || k.state === 'queued')
-    done.push({ icon: k.state, title: name(k.state), detail: lasting });
-  if (k.next)
-    done.push({
-      icon: k.state,
-      title: t('nextRun'),
-      detail: k.limited ? t('limited') : t('in', { due: until(k.next, k) }),
-    });
-  if (k.state === 'waiting') done.push({ icon: 'waiting', title: t('waiting') });
-  if (k.state === 'parked' && !k.next)
-    done.push({ icon: 'parked', title: t('noNextRun'), detail: t('untilChange') });
-  return done;
+  const remaining = [...order.slice(reached.length), 'succeeded'];
+  return [...list, ...remaining.map(name => step('toCome', stepName(name)))];
 }
 
-const after = seconds => (seconds < 0.00005 ? t('atOnce') : t('afterAge', { age: span(seconds) }));
+function resultStep(k) {
+  if (k.tries) return step('failed', t('failed'), t('times', { n: k.tries }));
+  if (k.error && k.state !== 'waiting') return step('failed', t('failed'));
+  return step('done', t('succeeded'), after(k.steps.ended));
+}
+
+function stepsAfterRun(k) {
+  const list = [];
+  if (isActive(k)) list.push(activeStep(k));
+  if (k.next) {
+    const detail = k.limited ? t('limited') : t('in', { due: until(k.next, k) });
+    list.push(step(k.state, t('nextRun'), detail));
+  }
+  if (k.state === 'waiting') list.push(step('waiting', t('waiting')));
+  if (k.state === 'parked' && !k.next) list.push(step('parked', t('noNextRun'), t('untilChange')));
+  return list;
+}
+
+function stepView(s) {
+  const mark = html`<span class="${tone(s.icon)}">${icon(s.icon)}</span>`;
+  return html`<li class="${s.icon === 'toCome' && 'to-come'}">
+    ${mark}<b>${s.title}</b> ${soft(s.detail)}</li>`;
+}
+
+const step = (icon, title, detail) => ({ icon, title, detail });
+const isActive = k => k.state === 'running' || k.state === 'queued';
+const activeStep = k => step(k.state, t(k.state), t('forAge', { age: age(k.since, k) }));
+
+const after = seconds =>
+  seconds < 0.00005 ? t('atOnce') : t('afterAge', { age: duration(seconds) });
 const stepName = step => t(step === 'queued' ? 'enqueued' : step);
 
-let opened = {}; // the run that is open at first: the newest one that says what changed, if there is one
+// opened.run is the newest run with a diff, which is shown unfolded. It is
+// chosen when another key is shown, so later runs do not unfold by themselves.
+let opened = {};
 
 function runs(k) {
-  if (opened.id !== k.id)
-    opened = { id: k.id, run: k.runs.find(r => r.causes?.some(c => c.diff?.length)) };
-  return k.runs.map(run =>
-    run.gap
-      ? html`<p class="gap soft">${t('moreTries', { n: run.gap })}</p>`
-      : html`<details class="run" data-key="${run.started}" ${run.started === opened.run?.started && html`open`}>
-      <summary><span class="soft">${clock(run.started)}</span> ${outcome(run)}
-        <span class="cut">${because(run.causes?.[0])}${run.causes?.length > 1 && html` <span class="soft">+${run.causes.length - 1}</span>`}</span>
-        <span class="num soft">${!run.waitUnknown && t('waitedFor', { age: span(run.waited) })}</span>
-        <span class="num">${t('ranFor', { age: span(run.duration) })}</span></summary>
-      <div class="inside"><ul>${run.causes?.map(causeView)}</ul>${run.error && html`<p class="error">${run.error}</p>`}</div></details>`,
-  );
+  const hasDiff = run => run.causes?.some(cause => cause.diff?.length);
+  if (opened.id !== k.id) opened = { id: k.id, run: k.runs.find(hasDiff) };
+
+  return k.runs.map(runView);
 }
 
-const causeView = cause => html`<li>${cause.kind ? change(cause) : because(cause)}
-  ${cause.merged > 1 && html`<span class="soft">${t('merged', { n: cause.merged })}</span>`}
-  ${
-    cause.diff?.length > 0 &&
-    html`<table class="diff"><tbody>${cause.diff.map(
-      d => html`<tr>
-    <td>${d.path}</td><td><del>${value(d.old)}</del></td><td>→</td><td>${value(d.new)}</td></tr>`,
-    )}</tbody></table>`
-  }</li>`;
+function runView(run) {
+  if (run.gap) return html`<p class="gap soft">${t('moreTries', { n: run.gap })}</p>`;
 
-const unwatchedView = ({ kind, namespace, name, written, selectors }, k) =>
-  html`<p>${t('hasUnwatchedChild', {
-    child: html`${kind} <b>${namespace ? `${namespace}/${name}` : name}</b>`,
-    age: age(written, k),
-    selectors: selectors.map(
-      (selector, n) => html`${n > 0 && t('orSelector')}<code>${selector}</code>`,
-    ),
-  })}</p>`;
+  const isOpen = run.started === opened.run?.started;
+  const moreCauses = run.causes?.length > 1 && html` ${soft(`+${run.causes.length - 1}`)}`;
+  const waited = !run.waitUnknown && t('waitedFor', { age: duration(run.waited) });
+  const error = run.error && html`<p class="error">${run.error}</p>`;
 
-function readView({ kind, namespace, name, list, selector, empty }) {
-  const result = empty && word('missing-object', t(list ? 'isEmpty' : 'isMissing'));
-  if (!list)
-    return html`<li>${kind} <b>${namespace ? `${namespace}/${name}` : name}</b> ${result}</li>`;
-  return html`<li>${t(namespace ? 'listIn' : 'listOfAll', { kind, namespace })} ${selector && html`<code>${selector}</code>`} ${result}</li>`;
+  return html`<details class="run" data-key="${run.started}" ${isOpen && html`open`}>
+    <summary>${soft(clock(run.started))} ${outcome(run)}
+      <span class="cut">${causeSummary(run.causes?.[0])}${moreCauses}</span>
+      <span class="num soft">${waited}</span>
+      <span class="num">${t('ranFor', { age: duration(run.duration) })}</span></summary>
+    <div class="inside"><ul>${run.causes?.map(causeView)}</ul>${error}</div></details>`;
 }
 
-const object = k => html`${k.kind === 'Secret' && html`<p class="soft">${t('redacted')}</p>`}
+const causeView = cause => html`<li>${cause.kind ? change(cause) : causeSummary(cause)}
+  ${cause.merged > 1 && soft(t('merged', { n: cause.merged }))}
+  ${cause.diff?.length > 0 && diffTable(cause.diff)}</li>`;
+
+const diffTable = diff => html`<table class="diff"><tbody>${diff.map(diffRow)}</tbody></table>`;
+
+const diffRow = d => html`<tr>
+  <td>${d.path}</td><td><del>${value(d.old)}</del></td><td>→</td><td>${value(d.new)}</td></tr>`;
+
+const objectLabel = object => html`${object.kind} <b>${namespacedName(object)}</b>`;
+
+function unwatchedView(child, k) {
+  const selectorView = (selector, n) => html`${n > 0 && t('orSelector')}<code>${selector}</code>`;
+  return paragraph('hasUnwatchedChild', {
+    child: objectLabel(child),
+    age: age(child.written, k),
+    selectors: child.selectors.map(selectorView),
+  });
+}
+
+function readView(read) {
+  const { kind, namespace, list, selector, empty } = read;
+  const result = empty && stateLabel('missing-object', t(list ? 'isEmpty' : 'isMissing'));
+  if (!list) return html`<li>${objectLabel(read)} ${result}</li>`;
+
+  const scope = t(namespace ? 'listIn' : 'listOfAll', { kind, namespace });
+  return html`<li>${scope} ${selector && html`<code>${selector}</code>`} ${result}</li>`;
+}
+
+const objectView = k => html`${k.kind === 'Secret' && html`<p class="soft">${t('redacted')}</p>`}
   <pre class="yaml" tabindex="0" aria-label="YAML">${yaml(k.object.yaml)}</pre>`;
 
-// yaml shows names in a softer colour than their values. A long text stays plain: browsers are slow at painting many elements.
+// yaml shows names in a softer colour than their values. A long text stays
+// plain: browsers are slow at painting many elements.
 function yaml(text) {
   const lines = text.trimEnd().split('\n');
-  return lines.length > 1000
-    ? text
-    : lines.map(line => {
-        const [, name, rest] = line.match(/^((?:[\s-]*[^\s:"'][^:]*:(?=\s|$))?)(.*)$/);
-        return html`<i>${name}</i>${rest}\n`;
-      });
+  if (lines.length > 1000) return text;
+
+  return lines.map(line => {
+    const [, name, rest] = line.match(/^((?:[\s-]*[^\s:"'][^:]*:(?=\s|$))?)(.*)$/);
+    return html`<i>${name}</i>${rest}\n`;
+  });
 }

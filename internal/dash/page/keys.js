@@ -1,21 +1,23 @@
-// The list of keys. The server filters, sorts and pages it; the address of the page has the same parameters.
+// The list of keys. The server filters, sorts and pages it; the address of the
+// page has the same parameters.
 
 import { html } from './html.js';
 import { number, t } from './text.js';
 import {
-  about,
   age,
-  because,
+  causeSummary,
   cell,
-  cut,
+  displayName,
+  duration,
   icon,
   isOnlyTerminating,
   keyLink,
   keyState,
   link,
-  name,
-  span,
+  roughDuration,
+  soft,
   title,
+  truncate,
   until,
 } from './parts.js';
 
@@ -42,132 +44,188 @@ export const picked = new Map(); // the states of keys whose boxes are checked, 
 export const keysURL = ({ from, ...filters }) =>
   `api/keys?${new URLSearchParams({ ...filters, limit: pageSize })}`;
 
-// keysView shows the answer from a url. The filters may be newer than that.
+// keysView shows the response from a URL. The filters may be newer than the
+// response.
 export function keysView({ data, url }, filters, state, mayRequeue) {
-  const rows = inPlace(data.keys, url);
+  const rows = updateRows(data.keys, url);
+  const list = rows.length
+    ? [table(rows, data, filters, mayRequeue), pagination(data, filters)]
+    : emptyList(data);
+
+  const controllers = state.controllers.map(c => c.name);
+  const action = mayRequeue ? requeueButton(data, filters) : readOnlyHint(state);
+  const hasLeases = state.controllers.some(c => c.leases);
+  const chips = ['', ...states]
+    .filter(name => name !== 'elsewhere' || hasLeases)
+    .map(name => chip(name, data, filters));
+
   return html`<h1 class="hidden" tabindex="-1">${t('keys')}</h1>
     <div class="filters row">
       <input type="search" data-filter="q" placeholder="${t('search')}" aria-label="${t('search')}">
-      ${choice('namespace', t('allNamespaces'), data.namespaces, filters)}
-      ${choice('kind', t('allKinds'), data.kinds, filters)}
-      ${choice(
-        'controller',
-        t('allControllers'),
-        state.controllers.map(c => c.name),
-        filters,
-      )}
-      <span class="push">${
-        mayRequeue
-          ? requeueButton(data, filters)
-          : !state.actions?.length &&
-            html`<span class="soft">${t('readOnly', { flag: html`<code>--dash-actions</code>`, option: html`<code>dash.Options.Actions</code>` })}</span>`
-      }</span></div>
-    <nav class="chips" aria-label="${t('state')}">${['', ...states]
-      .filter(name => name !== 'elsewhere' || state.controllers.some(c => c.leases))
-      .map(name => chip(name, data, filters))}</nav>
-    ${
-      rows.length
-        ? html`${table(rows, data, filters, mayRequeue)}${pages(data, filters)}`
-        : html`<p class="empty">${data.total ? html`${t('noMatch')} <a href="${link('keys')}">${t('clear')}</a>` : t('noKeys')}</p>`
-    }`;
+      ${dropdown('namespace', t('allNamespaces'), data.namespaces, filters)}
+      ${dropdown('kind', t('allKinds'), data.kinds, filters)}
+      ${dropdown('controller', t('allControllers'), controllers, filters)}
+      <span class="push">${action}</span></div>
+    <nav class="chips" aria-label="${t('state')}">${chips}</nav>
+    ${list}`;
 }
 
-// choice is a list of values to filter by. The one that is chosen is there even if no key has it any more.
-function choice(name, all, known, filters) {
-  const chosen = filters[name],
-    values = known ?? []; // Go writes an empty list as null, too
+function emptyList(data) {
+  if (!data.total) return html`<p class="empty">${t('noKeys')}</p>`;
+  return html`<p class="empty">${t('noMatch')} <a href="${link('keys')}">${t('clear')}</a></p>`;
+}
+
+function readOnlyHint(state) {
+  if (state.actions?.length) return '';
+
+  const flag = html`<code>--dash-actions</code>`;
+  const option = html`<code>dash.Options.Actions</code>`;
+  return soft(t('readOnly', { flag, option }));
+}
+
+// dropdown is a list of values to filter by. The one that is chosen is there
+// even if no key has it any more.
+function dropdown(name, all, known, filters) {
+  // Go encodes a nil slice as null.
+  const values = known ?? [];
+  const chosen = filters[name];
+  const options = chosen && !values.includes(chosen) ? [chosen, ...values] : values;
+
   return html`<select data-filter="${name}" aria-label="${all}"><option value="">${all}</option>
-    ${(chosen && !values.includes(chosen) ? [chosen, ...values] : values).map(v => html`<option value="${v}">${v}</option>`)}</select>`;
+    ${options.map(v => html`<option value="${v}">${v}</option>`)}</select>`;
 }
 
 function chip(state, { counts }, filters) {
-  const n = state
-    ? counts[state] || 0
-    : Object.values({ ...counts, failing: 0, 'missing-object': 0 }).reduce((sum, n) => sum + n, 0); // these keys have a state, too
-  const chosen = (filters.state || '') === state;
-  const repeats = state === 'failing' && n === counts.retrying;
-  if ((!n || repeats) && !chosen) return '';
-  return html`<a href="${link('keys', first({ ...filters, state }))}" ${chosen && html`aria-current="true"`}>
-    ${state && icon(state)}${state ? name(state) : t('all')} <span>${number(n)}</span></a>`;
+  const n = state ? counts[state] || 0 : countKeys(counts);
+  const isChosen = (filters.state || '') === state;
+  const repeatsRetrying = state === 'failing' && n === counts.retrying;
+  const isUseful = n && !repeatsRetrying;
+  if (!isUseful && !isChosen) return '';
+
+  const href = link('keys', firstPage({ ...filters, state }));
+  return html`<a href="${href}" ${isChosen && html`aria-current="true"`}>
+    ${state && icon(state)}${state ? displayName(state) : t('all')} <span>${number(n)}</span></a>`;
 }
 
-// first returns filters for the beginning of the list.
-export const first = ({ after, from, ...filters }) => filters;
+function countKeys(counts) {
+  // A key that fails or misses an object also has a state, so it would be
+  // counted twice.
+  const byState = { ...counts, failing: 0, 'missing-object': 0 };
+  return Object.values(byState).reduce((sum, n) => sum + n, 0);
+}
 
-// requeueButton is for the keys that are checked. Without any it is for all that match, where these have failed.
+// firstPage returns filters for the beginning of the list.
+export const firstPage = ({ after, from, ...filters }) => filters;
+
+// requeueButton requeues the checked keys. If none is checked and the filter
+// selects failed keys, it requeues those that match.
 function requeueButton(data, filters) {
-  const failed = /^(parked|retrying|failing)$/.test(filters.state),
-    n = picked.size || (failed && Math.min(data.matched, 500));
+  const failed = /^(parked|retrying|failing)$/.test(filters.state);
+  const n = picked.size || (failed && Math.min(data.matched, 500));
   return (
     n > 0 &&
     html`<button data-do="${picked.size ? 'requeuePicked' : 'requeueAll'}"
-    data-filters="${new URLSearchParams(first(filters))}">${t('requeueN', { n })}</button>`
+    data-filters="${new URLSearchParams(firstPage(filters))}">${t('requeueN', { n })}</button>`
   );
 }
 
 function table(rows, data, filters, mayRequeue) {
-  const head = (column, kind) => {
-    const sorted = filters.sort === column;
-    return html`<th class="${kind}" aria-sort="${!sorted ? 'none' : filters.desc ? 'descending' : 'ascending'}">
-      <button class="plain" data-do="sort" data-by="${column}">${t(column)}${sorted && (filters.desc ? ' ↑' : ' ↓')}</button></th>`;
-  };
-  const box = (id, label, state) =>
-    mayRequeue &&
-    html`<input type="checkbox" data-pick="${id}" data-state="${state}" aria-label="${label}">`;
+  const sortable = (column, classes) => sortableHeader(column, classes, filters);
+  const selectAll = mayRequeue && checkbox('*', t('selectAll'));
+  const ageAndKey = [sortable('age', 'c-age num'), sortable('key', 'c-key')];
+  const figures = ['tries', 'duration', 'next'].map(column =>
+    sortable(column, `c-num c-${column} num`),
+  );
+
   return html`<table class="keys cards"><thead><tr>
-      <td class="c-pick">${box('*', t('selectAll'))}</td><th class="c-state">${t('state')}</th>${head('age', 'c-age num')}${head('key', 'c-key')}
-      <th class="c-kind">${t('kind')}</th><th>${t('reason')}</th>${['tries', 'duration', 'next'].map(column => head(column, `c-num c-${column} num`))}</tr></thead>
-    <tbody>${rows.map(
-      k => html`<tr data-key="${k.id}">
-      <td class="c-pick">${!k.left && box(k.id, t('select', { key: title(k.id) }), k.state)}</td>
-      <td class="c-state">${k.left ? html`<span class="soft">${t('left')}</span>` : keyState(k)}</td>
-      ${cell('age', !k.left && !isOnlyTerminating(k) && k.since && age(k.since, data))}
-      <td class="c-key name cut">${keyLink(k.id)}</td><td class="c-kind soft">${k.kind}</td>
-      <td class="wide">${k.error ? cut(k.error) : html`<span class="soft cut">${k.holder ? t('heldBy', k) : k.missingObject ? t('doesNotExist', k) : because(k.cause)}</span>`}</td>
-      ${cell('tries', k.tries || '')}${cell('duration', k.duration && span(k.duration))}${cell('next', nextRun(k, data))}</tr>`,
-    )}</tbody></table>`;
+      <td class="c-pick">${selectAll}</td><th class="c-state">${t('state')}</th>${ageAndKey}
+      <th class="c-kind">${t('kind')}</th><th>${t('reason')}</th>${figures}</tr></thead>
+    <tbody>${rows.map(k => row(k, data, mayRequeue))}</tbody></table>`;
 }
 
-const nextRun = (k, data) =>
-  k.limited ? t('limited') : k.wait ? `≈ ${about(k.wait)}` : k.next && until(k.next, data);
+function sortableHeader(column, classes, filters) {
+  const isSorted = filters.sort === column;
+  const direction = filters.desc ? 'descending' : 'ascending';
+  const arrow = isSorted && (filters.desc ? ' ↑' : ' ↓');
+  return html`<th class="${classes}" aria-sort="${isSorted ? direction : 'none'}">
+    <button class="plain" data-do="sort" data-by="${column}">${t(column)}${arrow}</button></th>`;
+}
 
-function pages(data, filters) {
-  const from = Number(filters.from) || 0,
-    rest = data.matched - from - data.keys.length;
+const checkbox = (id, label, state) =>
+  html`<input type="checkbox" data-pick="${id}" data-state="${state}" aria-label="${label}">`;
+
+function row(k, data, mayRequeue) {
+  const isSelectable = mayRequeue && !k.left;
+  const box = isSelectable && checkbox(k.id, t('select', { key: title(k.id) }), k.state);
+  const hasAge = !k.left && !isOnlyTerminating(k) && k.since;
+  const why = k.error ? truncate(k.error) : html`<span class="soft cut">${reason(k)}</span>`;
+  const figures = [
+    cell('tries', k.tries || ''),
+    cell('duration', k.duration && duration(k.duration)),
+    cell('next', nextRun(k, data)),
+  ];
+
+  return html`<tr data-key="${k.id}">
+    <td class="c-pick">${box}</td>
+    <td class="c-state">${k.left ? soft(t('left')) : keyState(k)}</td>
+    ${cell('age', hasAge && age(k.since, data))}
+    <td class="c-key name cut">${keyLink(k.id)}</td><td class="c-kind soft">${k.kind}</td>
+    <td class="wide">${why}</td>
+    ${figures}</tr>`;
+}
+
+function reason(k) {
+  if (k.holder) return t('heldBy', k);
+  if (k.missingObject) return t('doesNotExist', k);
+  return causeSummary(k.cause);
+}
+
+function nextRun(k, data) {
+  if (k.limited) return t('limited');
+  if (k.wait) return `≈ ${roughDuration(k.wait)}`;
+  return k.next && until(k.next, data);
+}
+
+function pagination(data, filters) {
+  const from = Number(filters.from) || 0;
   if (!data.next && !from) return '';
+
+  const to = from + data.keys.length;
+  const nextURL = link('keys', { ...filters, after: data.next, from: String(to) });
+  const nextSize = Math.max(1, Math.min(pageSize, data.matched - to));
+
   return html`<nav class="pages row" aria-label="${t('keys')}">
-    <span class="soft">${t('range', { from: from + 1, to: from + data.keys.length, all: data.matched })}</span>
-    ${from > 0 && html`<a href="${link('keys', first(filters))}">${t('firstPage')}</a>`}
-    ${
-      data.next &&
-      html`<a href="${link('keys', { ...filters, after: data.next, from: String(from + data.keys.length) })}">
-      ${t('nextPage', { n: Math.max(1, Math.min(pageSize, rest)) })}</a>`
-    }</nav>`;
+    ${soft(t('range', { from: from + 1, to, all: data.matched }))}
+    ${from > 0 && html`<a href="${link('keys', firstPage(filters))}">${t('firstPage')}</a>`}
+    ${data.next && html`<a href="${nextURL}"> ${t('nextPage', { n: nextSize })}</a>`}</nav>`;
 }
 
-let places = { url: '', rows: [] }; // the rows as they stand on the page
+let shown = { url: '', rows: [] }; // the rows as they stand on the page
 
-// inPlace returns the rows to show for the keys from a url. While the pointer or the focus is on the list, its rows keep their places:
-// what has left the list says so, and what is new stands at the end.
-function inPlace(keys, url) {
+// updateRows remembers and returns the rows to show for the keys from a URL.
+// While the pointer or the focus is on the list, the rows keep their positions,
+// so that a click does not hit another key.
+function updateRows(keys, url) {
   let rows = keys;
-  if (places.url === url && document.querySelector('.keys tbody:is(:hover, :focus-within)')) {
-    const now = new Map(keys.map(k => [k.id, k])),
-      before = new Set(places.rows.map(k => k.id));
-    rows = [
-      ...places.rows.map(k => now.get(k.id) || { ...k, left: true }),
-      ...keys.filter(k => !before.has(k.id)),
-    ];
+  if (shown.url === url && document.querySelector('.keys tbody:is(:hover, :focus-within)')) {
+    const current = new Map(keys.map(k => [k.id, k]));
+    const previous = new Set(shown.rows.map(k => k.id));
+    const kept = shown.rows.map(k => current.get(k.id) || { ...k, left: true });
+    const added = keys.filter(k => !previous.has(k.id));
+    rows = [...kept, ...added];
   }
-  places = { url, rows };
+
+  shown = { url, rows };
   return rows;
 }
 
-// fillIn sets the fields to what the address says, except the one that is being used.
-export function fillIn(filters) {
+// syncFields sets the fields to what the address says, except the one that is
+// being used.
+export function syncFields(filters) {
   for (const field of document.querySelectorAll('[data-filter]')) {
     if (field !== document.activeElement) field.value = filters[field.dataset.filter] || '';
   }
-  for (const box of document.querySelectorAll('[data-pick]'))
+  for (const box of document.querySelectorAll('[data-pick]')) {
     box.checked = picked.has(box.dataset.pick);
+  }
 }

@@ -2,55 +2,62 @@
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { link, size, span } from './parts.js';
+import { duration, link, size, soft } from './parts.js';
 
-export function load({
-  load: { namespaces = [], others, writers = [], otherChanges, sampled } = {},
-  controllers,
-  informers,
-}) {
+export function load({ load: shares = {}, controllers, informers }) {
+  const { namespaces = [], others, writers = [], sampled } = shares;
   if (!namespaces.length) return '';
-  const hasKeys = controllers.length > 0;
-  const columns = [
-    hasKeys &&
-      !controllers.some(c => c.lengthOnly) && {
-        name: 'waiting',
-        head: 'queuedKeys',
-        write: number,
-      },
-    hasKeys && { name: 'workerTime', write: span },
-    informers.length > 0 && { name: 'bytes', write: size },
-  ].filter(Boolean);
-  const namespace = ({ name }) =>
-    !name
-      ? soft('noNamespace')
-      : hasKeys
-        ? html`<a href="${link('keys', { namespace: name })}">${name}</a>`
-        : name;
-  const writer = ({ name }) => name || soft('noWriter');
-  const changes = [{ name: 'changes', write: n => `${sampled ? '≈ ' : ''}${number(n)}` }];
-  return html`<section><h2>${t('load')} <span class="soft">${t(sampled ? 'loadSampled' : 'loadWindow')}</span></h2>
-    <div class="load">${table('namespace', namespace, columns, namespaces, others)}
-      ${writers.length > 0 && table('writer', writer, changes, writers, otherChanges && { changes: otherChanges })}</div></section>`;
+
+  return html`<section><h2>${t('load')} ${soft(t(sampled ? 'loadSampled' : 'loadWindow'))}</h2>
+    <div class="load">${namespaceTable(namespaces, others, controllers, informers)}
+      ${writers.length > 0 && writerTable(shares)}</div></section>`;
 }
 
-const soft = name => html`<span class="soft">${t(name)}</span>`;
+function namespaceTable(namespaces, others, controllers, informers) {
+  const hasKeys = controllers.length > 0;
+  const knowsQueuedKeys = hasKeys && !controllers.some(c => c.lengthOnly);
+  const columns = [
+    knowsQueuedKeys && { name: 'waiting', head: 'queuedKeys', format: number },
+    hasKeys && { name: 'workerTime', format: duration },
+    informers.length > 0 && { name: 'bytes', format: size },
+  ].filter(Boolean);
 
-// table shows figures, each with a bar for its share of the column. rest, if there is one, has the sums of what is not named.
+  const label = ({ name }) => {
+    if (!name) return soft(t('noNamespace'));
+    return hasKeys ? html`<a href="${link('keys', { namespace: name })}">${name}</a>` : name;
+  };
+  return table('namespace', label, columns, namespaces, others);
+}
+
+function writerTable({ writers, otherChanges, sampled }) {
+  const label = ({ name }) => name || soft(t('noWriter'));
+  const columns = [{ name: 'changes', format: n => `${sampled ? '≈ ' : ''}${number(n)}` }];
+  return table('writer', label, columns, writers, otherChanges && { changes: otherChanges });
+}
+
+// table shows figures, each with a bar for its share of the column. rest, if
+// there is one, has the sums of what is not named.
 function table(heading, label, columns, named, rest) {
   const rows = rest ? [...named, rest] : named;
-  const figure = (row, { name, write }) => {
-    const total = rows.reduce((sum, other) => sum + other[name], 0);
-    return html`<td class="num">${
-      row[name] > 0
-        ? html`${write(row[name])}
-      <svg class="share" aria-hidden="true"><rect width="${((100 * row[name]) / total).toFixed(1)}%" height="100%"/></svg>`
-        : html`<span class="soft">–</span>`
-    }</td>`;
+  const headers = columns.map(({ name, head = name }) => html`<th class="num">${t(head)}</th>`);
+
+  const rowView = row => {
+    const key = row === rest ? 'rest' : `name ${row.name}`;
+    const text = row === rest ? soft(t('others')) : label(row);
+    const cells = columns.map(column => html`<td class="num">${share(row, column, rows)}</td>`);
+    return html`<tr data-key="${key}">
+      <td class="cut" title="${row.name}">${text}</td>${cells}</tr>`;
   };
-  return html`<table><thead><tr><th>${t(heading)}</th>${columns.map(({ name, head = name }) => html`<th class="num">${t(head)}</th>`)}</tr></thead>
-    <tbody>${rows.map(
-      row => html`<tr data-key="${row === rest ? 'rest' : `name ${row.name}`}">
-      <td class="cut" title="${row.name}">${row === rest ? soft('others') : label(row)}</td>${columns.map(column => figure(row, column))}</tr>`,
-    )}</tbody></table>`;
+
+  return html`<table><thead><tr><th>${t(heading)}</th>${headers}</tr></thead>
+    <tbody>${rows.map(rowView)}</tbody></table>`;
+}
+
+function share(row, { name, format }, rows) {
+  if (!(row[name] > 0)) return soft('–');
+
+  const total = rows.reduce((sum, other) => sum + other[name], 0);
+  const percent = ((100 * row[name]) / total).toFixed(1);
+  return html`${format(row[name])}
+    <svg class="share" aria-hidden="true"><rect width="${percent}%" height="100%"/></svg>`;
 }

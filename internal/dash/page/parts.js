@@ -1,43 +1,49 @@
 // What several views show: ages, states with their icons, keys, causes of runs.
 
 import { html } from './html.js';
-import { has, number, t } from './text.js';
+import { hasText, number, t } from './text.js';
 
-// span writes a duration in seconds as kubectl does: <0.1ms, 0.3ms, 212ms, 4.2s, 5s, 41s, 3m12s, 2h14m, 5d.
-export function span(seconds) {
+// duration writes a duration in seconds as kubectl does: <0.1ms, 0.3ms, 212ms,
+// 4.2s, 5s, 41s, 3m12s, 2h14m, 5d.
+export function duration(seconds) {
   if (!(seconds > 0)) return '0s';
   if (seconds < 0.00005) return '<0.1ms';
   if (seconds < 0.00095) return `${(seconds * 1000).toFixed(1)}ms`;
   if (seconds < 0.9995) return `${Math.round(seconds * 1000)}ms`;
-  if (seconds < 10 && !Number.isInteger(seconds))
+  if (seconds < 10 && !Number.isInteger(seconds)) {
     return `${(Math.floor(seconds * 10) / 10).toFixed(1)}s`;
-  const s = Math.floor(seconds),
-    m = Math.floor(s / 60),
-    h = Math.floor(m / 60);
+  }
+
+  const s = Math.floor(seconds);
+  const m = Math.floor(s / 60);
+  const h = Math.floor(m / 60);
   if (s < 100) return `${s}s`;
   if (h < 1) return `${m}m${s % 60}s`;
   return h < 48 ? `${h}h${m % 60}m` : `${Math.floor(h / 24)}d`;
 }
 
-// age and until measure by the time of the data. So they stand still when no data come.
-export const age = (time, data) => span((Date.parse(data.time) - Date.parse(time)) / 1000);
+// age and until measure by the time of the data. So they stand still when no
+// data come.
+export const age = (time, data) => duration((Date.parse(data.time) - Date.parse(time)) / 1000);
 export const until = (time, data) =>
-  span(Math.ceil((Date.parse(time) - Date.parse(data.time)) / 1000));
+  duration(Math.ceil((Date.parse(time) - Date.parse(data.time)) / 1000));
 
 // clock writes the time of day, and the date before it if that is not today.
 export function clock(time) {
-  const at = new Date(time),
-    two = n => String(n).padStart(2, '0');
-  const day =
-    at.toDateString() === new Date().toDateString()
-      ? ''
-      : `${two(at.getMonth() + 1)}-${two(at.getDate())} `;
-  return day + [at.getHours(), at.getMinutes(), at.getSeconds()].map(two).join(':');
+  const at = new Date(time);
+  const pad = n => String(n).padStart(2, '0');
+
+  const isToday = at.toDateString() === new Date().toDateString();
+  const day = isToday ? '' : `${pad(at.getMonth() + 1)}-${pad(at.getDate())} `;
+  return day + [at.getHours(), at.getMinutes(), at.getSeconds()].map(pad).join(':');
 }
 
 // rate writes a number per second: 0, 3.4, 1,200.
-export const rate = n =>
-  n < 0.005 ? '0' : n < 0.095 ? n.toFixed(2) : n < 100 ? n.toFixed(1) : number(n);
+export function rate(n) {
+  if (n < 0.005) return '0';
+  if (n < 0.095) return n.toFixed(2);
+  return n < 100 ? n.toFixed(1) : number(n);
+}
 
 // size writes a number of bytes: 12 KiB, 14.1 MiB.
 export const size = bytes =>
@@ -99,7 +105,8 @@ const shapes = {
 };
 const solid = new Set(['running', 'parked', 'live']);
 
-// tones of what is not well. Red: somebody has to act. Amber: it may heal by itself.
+// tones has the colours of unhealthy states. Red (bad) means that somebody has
+// to act, and amber (warn) that the problem may go away by itself.
 const tones = {
   'no-worker': 'bad',
   stale: 'bad',
@@ -129,114 +136,135 @@ const tones = {
 };
 export const tone = state => tones[state];
 
-export const icon =
-  name => html`<svg class="icon ${solid.has(name) && 'solid'}" viewBox="0 0 16 16" aria-hidden="true"><path
-  d="${shapes[name] || shapes.warning}"/></svg>`;
+export function icon(name) {
+  const path = html`<path d="${shapes[name] || shapes.warning}"/>`;
+  return html`<svg class="icon ${solid.has(name) && 'solid'}" viewBox="0 0 16 16"
+    aria-hidden="true">${path}</svg>`;
+}
 
-// word is a state with its icon. A state that the page does not know is shown as the server calls it.
-export const word = (state, text = name(state)) =>
+// soft shows content in the colour of secondary text.
+export const soft = content => html`<span class="soft">${content}</span>`;
+
+// note is a paragraph of secondary text.
+export const note = content => html`<p class="soft">${content}</p>`;
+
+// stateLabel is a state with its icon. A state that the page does not know is
+// shown as the server calls it.
+export const stateLabel = (state, text = displayName(state)) =>
   html`<span class="${tone(state)}">${icon(state)} ${text}</span>`;
-export const name = state => (has(state) ? t(state) : state);
+export const displayName = state => (hasText(state) ? t(state) : state);
 
 // outcome is the result of a run in a word.
-export const outcome = run =>
-  !run.error
-    ? word('done', t('succeeded'))
-    : run.outcome === 'interrupted'
-      ? word('stopped', t('interrupted'))
-      : run.try
-        ? word('failed', t('failedTry', { n: run.try }))
-        : word('failed');
+export function outcome(run) {
+  if (!run.error) return stateLabel('done', t('succeeded'));
+  if (run.outcome === 'interrupted') return stateLabel('stopped', t('interrupted'));
+  return run.try ? stateLabel('failed', t('failedTry', { n: run.try })) : stateLabel('failed');
+}
 
-// split returns the parts of a key's id, CONTROLLER/NAMESPACE/NAME. The controller's name may have slashes.
-export function split(id) {
-  const parts = id.split('/'),
-    name = parts.pop(),
-    namespace = parts.pop();
+// splitID returns the parts of a key's id, CONTROLLER/NAMESPACE/NAME. The
+// controller's name may have slashes.
+export function splitID(id) {
+  const parts = id.split('/');
+  const name = parts.pop();
+  const namespace = parts.pop();
   return { controller: parts.join('/'), namespace: namespace === '-' ? '' : namespace, name };
 }
 
 // title is a key as people write it: namespace/name.
-export function title(id) {
-  const { namespace, name } = split(id);
-  return namespace ? `${namespace}/${name}` : name;
-}
+export const title = id => namespacedName(splitID(id));
+
+export const namespacedName = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : name);
+
+export const encodePath = path => path.split('/').map(encodeURIComponent).join('/');
 
 // link returns the address of a view: its path, and filters that are set.
 export function link(path, filters = {}) {
-  const set = new URLSearchParams(Object.entries(filters).filter(([, value]) => value));
-  return `#/${path.split('/').map(encodeURIComponent).join('/')}${set.size ? `?${set}` : ''}`;
+  const params = new URLSearchParams(Object.entries(filters).filter(([, value]) => value));
+  const query = params.size ? `?${params}` : '';
+  return `#/${encodePath(path)}${query}`;
 }
 
 export function keyLink(id) {
-  const { namespace, name } = split(id);
-  return html`<a href="${link(`keys/${id}`)}" title="${title(id)}">${namespace && html`<span class="soft">${namespace}/</span>`}${name}</a>`;
+  const { namespace, name } = splitID(id);
+  const prefix = namespace && soft(`${namespace}/`);
+  return html`<a href="${link(`keys/${id}`)}" title="${title(id)}">${prefix}${name}</a>`;
 }
 
-// cut shortens a text to the width that there is. An error of Go keeps its end, since the cause comes last.
-export function cut(text) {
+// truncate fits a text into the available width. A Go error keeps its end,
+// because the cause comes last.
+export function truncate(text) {
   const at = text.lastIndexOf(': ');
   if (at < 24) return html`<span class="cut" title="${text}">${text}</span>`;
-  return html`<span class="ends" title="${text}"><span class="cut">${text.slice(0, at)}</span><span class="cut">${text.slice(at)}</span></span>`;
+
+  const context = html`<span class="cut">${text.slice(0, at)}</span>`;
+  const cause = html`<span class="cut">${text.slice(at)}</span>`;
+  return html`<span class="ends" title="${text}">${context}${cause}</span>`;
 }
 
-// because tells a cause of a run in one line.
-export function because(cause) {
+// causeSummary describes the cause of a run in one line.
+export function causeSummary(cause) {
   if (!cause) return '';
-  if (cause.preceded)
-    return html`<span class="soft">${t('preceded')}</span> ${because({ ...cause, preceded: false })}`;
-  if (cause.diff?.length && !cause.read) {
-    const [{ path, old, new: now }] = cause.diff,
-      values = `${value(old)} → ${value(now)}`;
-    return html`${cause.kind} ${path} ${values.length < 80 && values} <span class="soft">${cause.by}</span>`;
+  if (cause.preceded) {
+    return html`${soft(t('preceded'))} ${causeSummary({ ...cause, preceded: false })}`;
   }
-  if (cause.type === 'retry' && cause.backoff) return t('retryAfter', { age: span(cause.backoff) });
-  if (cause.type === 'after' && cause.after) return t('afterPause', { age: span(cause.after) });
-  return cause.type === 'watch' || cause.kind ? change(cause) : name(cause.type);
+
+  if (cause.diff?.length && !cause.read) {
+    const [field] = cause.diff;
+    const values = `${value(field.old)} → ${value(field.new)}`;
+    return html`${cause.kind} ${field.path} ${values.length < 80 && values} ${soft(cause.by)}`;
+  }
+
+  if (cause.type === 'retry' && cause.backoff) {
+    return t('retryAfter', { age: duration(cause.backoff) });
+  }
+  if (cause.type === 'after' && cause.after) return t('afterPause', { age: duration(cause.after) });
+  return cause.type === 'watch' || cause.kind ? change(cause) : displayName(cause.type);
 }
 
 // change says what happened to an object, and who changed it if that is known.
 export function change({ event, kind, name, by, read }) {
-  const text =
-    event === 'added'
-      ? 'created'
-      : event === 'deleted' || event === 'unselected'
-        ? event
-        : by
-          ? 'changedBy'
-          : 'changed';
+  let text = by ? 'changedBy' : 'changed';
+  if (event === 'added') text = 'created';
+  if (event === 'deleted' || event === 'unselected') text = event;
+
   const what = t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
   return read ? t('whichItReads', { change: what }) : what;
 }
 
 // loopFacts says how often a key in a loop runs, and what has changed last.
-export const loopFacts = ({ runs, field, by }) =>
-  t(!field ? 'loopRate' : by ? 'loopFieldBy' : 'loopField', {
-    n: runs,
-    field: html`<code>${field}</code>`,
-    by,
-  });
+export function loopFacts({ runs, field, by }) {
+  const values = { n: runs, field: html`<code>${field}</code>`, by };
+  if (!field) return t('loopRate', values);
+  return t(by ? 'loopFieldBy' : 'loopField', values);
+}
 
-// isOnlyTerminating tells whether the controller has nothing to do for an object that is being deleted.
+// isOnlyTerminating tells whether the controller has nothing to do for an
+// object that is being deleted.
 export const isOnlyTerminating = k => k.state === 'done' && k.terminating;
 
-// keyState is the state of a key in a word. A key that waits or runs after a failure keeps the tone of a failure.
-export const keyState = k =>
-  k.stuck
-    ? word('stuck')
-    : isOnlyTerminating(k)
-      ? word('terminating')
-      : k.failing && !tone(k.state)
-        ? html`<span class="warn">${word(k.state)}</span>`
-        : word(k.state);
+// keyState is the state of a key in a word. A key that waits or runs after a
+// failure keeps the tone of a failure.
+export function keyState(k) {
+  if (k.stuck) return stateLabel('stuck');
+  if (isOnlyTerminating(k)) return stateLabel('terminating');
+  if (k.failing && !tone(k.state)) return html`<span class="warn">${stateLabel(k.state)}</span>`;
+  return stateLabel(k.state);
+}
 
-// about writes an expected wait, without the digits that nobody can know.
-export const about = seconds =>
-  span(seconds < 100 ? Math.ceil(seconds) : Math.round(seconds / 10) * 10);
+// roughDuration writes an expected wait, without the digits that nobody can
+// know.
+export const roughDuration = seconds =>
+  duration(seconds < 100 ? Math.ceil(seconds) : Math.round(seconds / 10) * 10);
 
 // value writes a value of a diff; what was not there is –.
-export const value = v => (v === undefined ? '–' : typeof v === 'string' ? v : JSON.stringify(v));
+export function value(v) {
+  if (v === undefined) return '–';
+  return typeof v === 'string' ? v : JSON.stringify(v);
+}
 
-// number cells carry the name of their column, which a phone shows before them.
-export const cell = (column, content) =>
-  html`<td class="num c-${column}" data-label="${content !== undefined && content !== '' && t(column)}">${content}</td>`;
+// cell is a table cell for a number. It carries the name of its column, which a
+// phone shows before the number.
+export function cell(column, content) {
+  const hasContent = content !== undefined && content !== '';
+  return html`<td class="num c-${column}" data-label="${hasContent && t(column)}">${content}</td>`;
+}

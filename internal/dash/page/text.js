@@ -1,8 +1,10 @@
-// What the page says, in both languages. The API server's and the programs' own words are never translated.
+// What the page says, in both languages. The API server's and the programs' own
+// words are never translated.
 
 import { html } from './html.js';
 
-// name: [English, Chinese]. {n} is a value, {n:one|many} a choice by its number.
+// Each entry is [English, Chinese]. {n} stands for a value, and {n:one|many}
+// chooses the singular or the plural by that value.
 const texts = {
   overview: ['Overview', '概览'],
   keys: ['Keys', 'Key'],
@@ -675,21 +677,27 @@ const texts = {
 
 export const language = { now: 'en' }; // en or zh
 
-// has tells whether there is a text of that name: a newer server may send codes that the page does not know.
-export const has = name => Object.hasOwn(texts, name);
+// hasText tells whether there is a text of that name: a newer server may send
+// codes that the page does not know.
+export const hasText = name => Object.hasOwn(texts, name);
 
 // t returns a text with its values filled in. Values may be markup.
 export function t(name, values = {}) {
-  const text = texts[name][language.now === 'zh' ? 1 : 0].replace(
-    /\{(\w+):([^|{}]*)\|((?:[^{}]|\{\w+\})*)\}/g,
-    (_, n, one, many) => (values[n] === 1 ? one : many),
-  );
-  const pieces = text.split(/\{(\w+)\}/); // text, name, text, name, …, text
+  const template = texts[name][language.now === 'zh' ? 1 : 0];
+
+  // Plurals go first, because the plural form may contain placeholders.
+  const plural = /\{(\w+):([^|{}]*)\|((?:[^{}]|\{\w+\})*)\}/g;
+  const text = template.replace(plural, (_, n, one, many) => (values[n] === 1 ? one : many));
+
+  // split keeps the captured names, so every second piece is the name of a
+  // value.
+  const pieces = text.split(/\{(\w+)\}/);
   return html`${pieces.map((piece, n) => (n % 2 ? show(values[piece]) : piece))}`;
 }
 
 const show = value => (typeof value === 'number' ? number(value) : value);
 
-// number writes a number with its thousands, and without decimals unless some are asked for: 3,214.
+// number writes a number with its thousands, and without decimals unless some
+// are asked for: 3,214.
 export const number = (n, decimals = 0) =>
   n.toLocaleString('en-US', { minimumFractionDigits: decimals, maximumFractionDigits: decimals });
