@@ -1,4 +1,4 @@
-# Everything that Hark needs on a fresh machine is Go and make.
+# Everything that Hark needs on a fresh machine is Go and make. make lint also needs micromamba or npm.
 
 GO       ?= go
 FUZZTIME ?= 20s
@@ -33,8 +33,9 @@ test-all: ## all tests that need no real server or browser, at their full length
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
-lint: ## gofmt, go mod tidy, and the linters of code, workflows and release
+lint: ## gofmt, prettier, go mod tidy, and the linters of code, workflows and release
 	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
+	"$$(.ci/tool prettier)" --check internal/dash/page/*.js
 	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
 	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
 	"$$(.ci/tool actionlint)"
