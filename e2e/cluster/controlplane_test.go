@@ -362,10 +362,11 @@ func eventually(t *testing.T, ask func() error) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
+	deadline := time.After(5 * time.Minute)
 	for ask() != nil {
 		select {
 		case <-tick.C:
-		case <-t.Context().Done():
+		case <-deadline:
 			t.Fatal(ask())
 		}
 	}

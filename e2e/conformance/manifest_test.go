@@ -115,6 +115,7 @@ func runWithKubeconfig(t *testing.T, kubeconfig, name string, in []byte, args ..
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig)
 	cmd.Stdin = bytes.NewReader(in)
+	cmd.Stderr = new(bytes.Buffer)
 
 	out, err := cmd.Output()
 	if err != nil {
