@@ -64,7 +64,7 @@ func recordedEvents(t *testing.T) []Event {
 			`{"data":{"password":"c2VjcmV0","user":"cm9vdA=="}}`),
 		event(watch.EventModified, watch.CauseWatch, widget, "cluster-wide", "40",
 			`{"status":{"phase":"\u001b[2Jevil\n"}}`,
-			`{"status":{"phase":"\u001b[2Jevil\n","long":"`+strings.Repeat("长", 80)+`"}}`),
+			`{"status":{"phase":"\u001b[2Jevil\n","long":"`+strings.Repeat("长", 200)+`: the cause"}}`),
 		event(watch.EventModified, watch.CauseWatch, pod, "default/odd", "50", "", ""),
 		event(watch.EventType("RENAMED"), watch.CauseWatch, pod, "default/odd", "51", "", `{}`),
 		event(watch.EventDeleted, watch.CauseWatch, pod, "default/tmp", "13", "", running),

@@ -159,18 +159,11 @@ func TestWidth_countsCells(t *testing.T) {
 	}
 }
 
-func TestPadAndTruncate_keepColumns(t *testing.T) {
+func TestPad_keepsColumns(t *testing.T) {
 	for _, s := range []string{"", "pod", "监听", "a监b听c", "e\u0301e\u0301e\u0301e\u0301"} {
 		for cells := 1; cells < 9; cells++ {
-			cut := Truncate(s, cells)
-			if Width(cut) > cells {
-				t.Errorf("Truncate(%q, %d) = %q takes %d cells", s, cells, cut, Width(cut))
-			}
-			if Width(s) <= cells && cut != s {
-				t.Errorf("Truncate(%q, %d) = %q cuts what fits", s, cells, cut)
-			}
-			if padded := Pad(cut, cells); Width(padded) != cells {
-				t.Errorf("Pad(%q, %d) takes %d cells", cut, cells, Width(padded))
+			if padded := Pad(s, cells); Width(padded) != max(cells, Width(s)) {
+				t.Errorf("Pad(%q, %d) takes %d cells", s, cells, Width(padded))
 			}
 		}
 	}

@@ -40,24 +40,6 @@ func Pad(s string, cells int) string {
 	return s + strings.Repeat(" ", max(0, cells-Width(s)))
 }
 
-// Truncate shortens s to at most the given number of cells, which must be at least
-// 1. A shortened text ends with an ellipsis.
-func Truncate(s string, cells int) string {
-	if Width(s) <= cells {
-		return s
-	}
-
-	// One cell is reserved for the ellipsis.
-	used := 0
-	for i, r := range s {
-		if used+runeWidth(r) > cells-1 {
-			return s[:i] + "…"
-		}
-		used += runeWidth(r)
-	}
-	return s
-}
-
 // Columns formats a table, and returns a line for each row. It makes each entry
 // Printable, pads it to the widest entry of its column, and puts gap, which
 // must consist of spaces, between the columns. Rows may differ in length. Lines
