@@ -1,7 +1,6 @@
 package factory
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 
@@ -33,11 +32,11 @@ func GVKFor(
 	// JSON of another kind or version would decode without an error, but lose
 	// fields, which an Update would then erase. Compare the Go types, because a
 	// scheme may have one type under several kinds.
-	given.Version = cmp.Or(given.Version, own.Version)
 	types := opaque.Unwrap(client).Scheme.AllKnownTypes()
 	if types[given] != types[own] {
 		return given, fmt.Errorf("%s has the kind %q, but is used for %q: "+
-			"leave out the GVK, or use the Go type of that kind", goType, own, given)
+			"leave out the GVK, use that kind's Go type, or register this one for it in kube.Options.Scheme",
+			goType, own, given)
 	}
 	return given, nil
 }

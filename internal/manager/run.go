@@ -58,7 +58,9 @@ func (c *Controller) prepare() error {
 		if err != nil {
 			return err
 		}
-		watched.gvk = gvk
+		if watched.gvk.Empty() { // a given one may be in use by an early reader
+			watched.gvk = gvk
+		}
 		c.setKindStatus(watched, nil) // no error so far
 	}
 	return nil
