@@ -40,8 +40,9 @@ func hasKeyPlaceholder(arg string) bool {
 // interpreter describes the short options of a program that takes code as an
 // argument. Each letter is one option.
 type interpreter struct {
-	code  string // options that are followed by code
-	value string // other options that take a value
+	code    string // options that are followed by code
+	value   string // other options that take a value
+	repeats bool   // more code may follow, as in perl -e CODE -e CODE
 }
 
 // interpreters holds the known interpreters by name.
@@ -55,8 +56,8 @@ var interpreters = map[string]interpreter{
 	"zsh":    shell,
 	"fish":   shell,
 	"python": {code: "c", value: "WX"},
-	"perl":   {code: "eE", value: "I"},
-	"ruby":   {code: "e", value: "rIC"},
+	"perl":   {code: "eE", value: "I", repeats: true},
+	"ruby":   {code: "e", value: "rIC", repeats: true},
 	"node":   {code: "ep", value: "rC"},
 	"nodejs": {code: "ep", value: "rC"},
 	"php":    {code: "r", value: "dc"},
@@ -134,32 +135,26 @@ func firstOperand(args []string, valueCounts map[string]int) string {
 	return ""
 }
 
-// inlineScriptArg returns code with {name} or {namespace} among the arguments of
-// an interpreter, or "". Code is attached to a code option, or is the first
-// argument after it that is not an option. For a shell:
+// inlineScriptArg returns the code among the arguments of an interpreter, or
+// "". That is the first argument after a code option that is not an option, or
+// the code option itself if it contains {name} or {namespace}. For a shell:
 //
-//	-c 'echo {name}'                echo {name}
-//	-euo pipefail -c 'echo {name}'  echo {name}
-//	script.sh -c 'echo {name}'      none, because -c belongs to the script
+//	-c 'echo hi'                echo hi
+//	-euo pipefail -c 'echo hi'  echo hi
+//	script.sh -c 'echo hi'      none, because -c belongs to the script
 func inlineScriptArg(args []string, options interpreter) string {
 	takesCode := false
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		isOption := strings.HasPrefix(arg, "-") || (strings.HasPrefix(arg, "+") && !takesCode)
 		switch {
-		case !isOption && !takesCode:
-			// This is a script or its first argument, and the rest belongs to it.
+		case !takesCode && (!isOption || arg == "--"):
+			// Here begins a script, and the remaining arguments belong to it.
 			return ""
+		case !isOption && options.repeats:
+			return strings.TrimSpace(arg + " " + inlineScriptArg(args[i+1:], options))
 		case !isOption:
-			if hasKeyPlaceholder(arg) {
-				return arg
-			}
-
-			// More code may follow, as in perl -e CODE -e CODE.
-			takesCode = false
-			continue
-		case arg == "--" && !takesCode:
-			return ""
+			return arg
 		case strings.HasPrefix(arg, "--"):
 			if option, _, _ := strings.Cut(arg, "="); slices.Contains(longCodeOptions, option) {
 				takesCode = true

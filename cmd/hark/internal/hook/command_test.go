@@ -33,6 +33,7 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 		{"sh|./sync.sh|{name}", false},
 		{"perl|-e|1;|-e|system '{name}'", true},
 		{"perl|-e|print @ARGV|--|-e|{name}", false},
+		{"python3|-c|print(sys.argv)|-c|{name}", false},
 		{"bash|+x|-c|{name}", true},
 		{"nodejs|-e|{name}", true},
 		{"yq|--argjson|a|1|{name}", true},
