@@ -19,7 +19,8 @@ func TestCommands_endAfterASignalAlthoughNobodyReadsTheirOutput(t *testing.T) {
 		checkEndWithBlockedOutput(t, "run", "configmaps", "--", program(t, "by-name"))
 	})
 	t.Run("run --stream", func(t *testing.T) {
-		checkEndWithBlockedOutput(t, "run", "configmaps", "--stream", "--", program(t, "logging"))
+		checkEndWithBlockedOutput(t, "run", "configmaps", "--stream", "--grace", "1ms",
+			"--", program(t, "misdirected"))
 	})
 }
 

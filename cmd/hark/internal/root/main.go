@@ -47,6 +47,9 @@ var discardLogs = sync.OnceFunc(func() { klog.SetSlogLogger(slog.New(slog.Discar
 // reportResult prints the error of a command, if it counts as a failure, and
 // returns the exit code.
 func reportResult(env *cmdutil.Env, err error) int {
+	if errors.Is(env.Stdout.Err(), cmdutil.ErrOutputBlocked) && wasEndedByUser(env, err) {
+		err = cmdutil.ErrOutputBlocked // an interruption does not excuse lost output
+	}
 	if wasEndedByUser(env, err) {
 		return cmdutil.ExitDone
 	}
