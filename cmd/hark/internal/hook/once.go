@@ -103,7 +103,7 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 func errorOfFailedProcess(exitErr error, a answer, answerErr error, lastOutput string) error {
 	exit, exited := errors.AsType[*exec.ExitError](exitErr)
 	if !exited {
-		// The run was canceled, or its output could not be read.
+		// The run was canceled, or its input could not be written.
 		return exitErr
 	}
 

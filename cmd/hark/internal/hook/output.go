@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"os"
 	"time"
+
+	"github.com/gocampus/hark/cmd/hark/internal/process"
 )
 
 // Output receives the output of programs in whole lines. Its methods must be
@@ -54,8 +55,8 @@ const linger = time.Second
 // pipe as the program, and waits until the mark has been read. All lines before
 // the mark belong to the earlier request.
 type outputReader struct {
-	// The ends of the pipe. Both the program and flush write to writeEnd.
-	readEnd, writeEnd *os.File
+	// Both the program and flush write to the pipe.
+	pipe *process.OutputPipe
 
 	// mark is a zero byte followed by random text, so that the program's output
 	// does not contain it by chance.
@@ -70,18 +71,17 @@ type outputReader struct {
 // newOutputReader creates a pipe, and starts a goroutine that copies it to
 // lines until close is called.
 func newOutputReader(lines lineWriter) (*outputReader, error) {
-	readEnd, writeEnd, err := os.Pipe()
+	pipe, err := process.NewOutputPipe()
 	if err != nil {
 		return nil, err
 	}
 
 	o := &outputReader{
-		readEnd:  readEnd,
-		writeEnd: writeEnd,
-		mark:     []byte("\x00" + rand.Text()),
-		marks:    make(chan struct{}, 1),
-		ended:    make(chan struct{}),
-		lines:    lines,
+		pipe:  pipe,
+		mark:  []byte("\x00" + rand.Text()),
+		marks: make(chan struct{}, 1),
+		ended: make(chan struct{}),
+		lines: lines,
 	}
 	go o.forwardLines()
 	return o, nil
@@ -95,7 +95,7 @@ func (o *outputReader) forwardLines() {
 	buffer := make([]byte, 32<<10)
 	held := 0 // bytes at the front of buffer that are left from the last read
 	for {
-		n, err := o.readEnd.Read(buffer[held:])
+		n, err := o.pipe.Read(buffer[held:])
 		rest := o.forwardMarked(buffer[:held+n])
 		if err != nil {
 			_, _ = o.lines.Write(rest) // it never fails
@@ -149,7 +149,7 @@ func (o *outputReader) flush(ctx context.Context) error {
 	// its own goroutine, which ends at the latest when the pipe is closed.
 	failed := make(chan struct{})
 	go func() {
-		if _, err := o.writeEnd.Write(o.mark); err != nil {
+		if _, err := o.pipe.WriteEnd.Write(o.mark); err != nil {
 			close(failed)
 		}
 	}()
@@ -167,12 +167,6 @@ func (o *outputReader) flush(ctx context.Context) error {
 
 // close waits until all output of an ended program has been passed on.
 func (o *outputReader) close() {
-	_ = o.writeEnd.Close()
-
-	// The pipe ends when all writers have closed it, but a process that the
-	// program left behind may never do so. Closing this end interrupts the read.
-	timer := time.AfterFunc(linger, func() { _ = o.readEnd.Close() })
-	defer timer.Stop()
+	o.pipe.Finish()
 	<-o.ended
-	_ = o.readEnd.Close()
 }

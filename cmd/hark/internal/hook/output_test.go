@@ -149,7 +149,7 @@ func FuzzOutputReader_splitsAtMarks(f *testing.F) {
 			_, _ = plain.Write(part)
 			for rest := part; len(rest) > 0; {
 				n := 1 + random.IntN(len(rest))
-				if _, err := e.writeEnd.Write(rest[:n]); err != nil {
+				if _, err := e.pipe.WriteEnd.Write(rest[:n]); err != nil {
 					t.Fatal(err)
 				}
 				rest = rest[n:]

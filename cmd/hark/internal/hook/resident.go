@@ -113,8 +113,8 @@ func (r *residentProgram) start(command Command, env []string) (err error) {
 		Args:   command.Args,
 		Env:    slices.Concat(env, []string{resultVariable + "=" + r.results.path}),
 		Stdin:  requests,
-		Stdout: r.stdout.writeEnd,
-		Stderr: r.stderr.writeEnd,
+		Stdout: r.stdout.pipe.WriteEnd,
+		Stderr: r.stderr.pipe.WriteEnd,
 	})
 	if err != nil {
 		_ = stdin.Close()

@@ -42,17 +42,18 @@ type Spec struct {
 	Stdin io.Reader
 
 	// Stdout and Stderr receive the output, each from one goroutine. Nil discards
-	// it.
+	// it. Their writes may block, but must not fail.
 	Stdout, Stderr io.Writer
 }
 
 // Process is a started program together with its group: all the processes that
 // it starts. Its methods are safe for concurrent use.
 type Process struct {
-	cmd   *exec.Cmd
-	group group
-	ended chan struct{} // closed when the whole group has ended
-	err   error         // how the program ended; valid once ended is closed
+	cmd    *exec.Cmd
+	group  group
+	output outputCopier
+	ended  chan struct{} // closed when the whole group has ended
+	err    error         // how the program ended; valid once ended is closed
 }
 
 // Start starts a program. After an error nothing is left running.
@@ -60,13 +61,11 @@ func Start(s Spec) (*Process, error) {
 	cmd := exec.Command(s.Path, s.Args...)
 	cmd.Env = s.Env
 	cmd.Stdin = s.Stdin
-	cmd.Stdout = s.Stdout
-	cmd.Stderr = s.Stderr
 	cmd.WaitDelay = linger
 
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error, 1)
-	go p.run(started)
+	go p.run(s, started)
 	if err := <-started; err != nil {
 		<-p.ended
 		return nil, err
@@ -76,7 +75,7 @@ func Start(s Spec) (*Process, error) {
 
 // run starts the program, sends the error of the start or nil to started, and
 // waits for the end of the group.
-func (p *Process) run(started chan<- error) {
+func (p *Process) run(s Spec, started chan<- error) {
 	defer close(p.ended)
 
 	// On Linux the kernel kills the program when its parent dies, and takes the
@@ -85,18 +84,32 @@ func (p *Process) run(started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
-	err := p.group.start(p.cmd)
+	err := p.start(s)
 	started <- err
 	if err != nil {
+		p.output.finish()
 		return
 	}
 
 	p.err = p.cmd.Wait()
 	if errors.Is(p.err, exec.ErrWaitDelay) {
-		// The exit code was 0, but another process keeps the output open.
+		// The exit code was 0, but another process keeps the input open.
 		p.err = nil
 	}
+	p.output.finish()
 	p.endLeftovers()
+}
+
+func (p *Process) start(s Spec) (err error) {
+	p.cmd.Stdout, err = p.output.connect(s.Stdout)
+	if err != nil {
+		return err
+	}
+	p.cmd.Stderr, err = p.output.connect(s.Stderr)
+	if err != nil {
+		return err
+	}
+	return p.group.start(p.cmd)
 }
 
 // endLeftovers ends the remaining processes of the group and waits for them. It
@@ -125,7 +138,7 @@ func (p *Process) endLeftovers() {
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
 // Err returns the program's result: nil for exit code 0, an *exec.ExitError, or
-// an error of copying its input or output. It must not be called before Ended
+// an error of copying its input. It must not be called before Ended
 // is closed.
 func (p *Process) Err() error { return p.err }
 
