@@ -90,6 +90,9 @@ func (i *RequestInfo) setFromPath(parts []string) {
 	}
 
 	i.Resource = parts[0]
+	if i.Resource == "" {
+		return // the path has "//", and names nothing
+	}
 	if len(parts) > 1 {
 		i.Name = parts[1]
 	}

@@ -78,6 +78,7 @@ func TestParseAccept_ordersByQuality(t *testing.T) {
 func FuzzParseRequestInfo(f *testing.F) {
 	f.Add("GET", "/api/v1/namespaces/a/pods/b/status", "watch=1")
 	f.Add("DELETE", "/apis///", "watch")
+	f.Add("GET", "/api/v1//a/status", "")
 	f.Fuzz(func(t *testing.T, method, path, query string) {
 		values, _ := url.ParseQuery(query)
 		info := parseRequestInfo(&http.Request{Method: method, URL: &url.URL{Path: path}}, values)
