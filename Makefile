@@ -91,12 +91,13 @@ soak: ## informers under random faults; SOAK=10m
 
 # The targets are found in the source, because go test -list would link the tests of every package.
 fuzz: ## each fuzz target; FUZZTIME=20s
-	@for package in $$($(GO) list $(PACKAGES) | sed 's|github.com/gocampus/hark|.|'); do \
+	@failed=; for package in $$($(GO) list $(PACKAGES) | sed 's|github.com/gocampus/hark|.|'); do \
 		for target in $$(grep -sho '^func Fuzz[[:alnum:]_]*' $$package/*_test.go | cut -d ' ' -f 2); do \
 			echo "$$package $$target"; \
-			$(GO) test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package || exit 1; \
+			$(GO) test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package || failed="$$failed $$target"; \
 		done; \
-	done
+	done; \
+	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 
 mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for some
 	$(GO) build -o bin/mutants ./suites/mutants
