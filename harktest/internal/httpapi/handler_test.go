@@ -62,6 +62,10 @@ func FuzzServe(f *testing.F) {
 			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"seed"}}`,
 		},
 		{
+			"PATCH", pods + "/seed?fieldManager=f", "application/apply-patch+yaml",
+			`{"apiVersion":"v1","kind":"Pod","metadata":{"unknown":"seed"}}`,
+		},
+		{
 			"PUT", pods + "/seed/status", "application/json",
 			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"seed"},"status":{"phase":"Running"}}`,
 		},
@@ -114,10 +118,12 @@ func FuzzServe(f *testing.F) {
 		if w.Code < 200 || w.Code > 599 {
 			t.Errorf("%s %s: code %d", method, target, w.Code)
 		}
+
 		// Like a real server, it answers 500 to a creation that has a
-		// resourceVersion.
-		if w.Code == http.StatusInternalServerError &&
-			!strings.Contains(w.Body.String(), "resourceVersion should not be set") {
+		// resourceVersion, and to an apply that does not fit the schema.
+		isExpected := strings.Contains(w.Body.String(), "resourceVersion should not be set") ||
+			strings.Contains(w.Body.String(), "failed to create typed patch object")
+		if w.Code == http.StatusInternalServerError && !isExpected {
 			t.Errorf("%s %s %q: %s", method, target, body, w.Body)
 		}
 	})
