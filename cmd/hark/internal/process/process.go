@@ -42,7 +42,7 @@ type Spec struct {
 	Stdin io.Reader
 
 	// Stdout and Stderr receive the output, each from one goroutine. Nil discards
-	// it. Their writes may block, but must not fail.
+	// it. They must be different writers, whose writes may block but must not fail.
 	Stdout, Stderr io.Writer
 }
 
