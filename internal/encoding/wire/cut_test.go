@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -213,7 +214,7 @@ func FuzzCutProtobuf(f *testing.F) {
 
 		// The API's decoder must see the same object, apart from managedFields.
 		var before, after metav1.PartialObjectMetadata
-		if before.Unmarshal(raw) != nil {
+		if before.Unmarshal(raw) != nil || hasMalformedMapEntry(raw) {
 			return
 		}
 		if err := after.Unmarshal(got); err != nil {
@@ -224,6 +225,46 @@ func FuzzCutProtobuf(f *testing.F) {
 			t.Fatalf("cut of %x decodes to %v; want %v", raw, after, before)
 		}
 	})
+}
+
+// hasMalformedMapEntry reports whether a label or annotation is anything but a
+// sequence of whole strings. The API's decoder lets a string run past the end of
+// its entry, so what it reads then depends on the fields that follow.
+func hasMalformedMapEntry(object []byte) bool {
+	const metadata, labels, annotations = 1, 11, 12
+	top, _ := bytesFieldsOf(object)
+	for _, meta := range top[metadata] {
+		fields, _ := bytesFieldsOf(meta)
+		for _, entry := range slices.Concat(fields[labels], fields[annotations]) {
+			if _, isAll := bytesFieldsOf(entry); !isAll {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// bytesFieldsOf returns the length-delimited fields of a message by number, and
+// whether the message consists of nothing else.
+func bytesFieldsOf(message []byte) (fields map[protowire.Number][][]byte, isAll bool) {
+	fields = map[protowire.Number][][]byte{}
+	isAll = true
+	for len(message) > 0 {
+		number, wireType, size := protowire.ConsumeField(message)
+		if size < 0 {
+			return fields, false
+		}
+
+		if wireType == protowire.BytesType {
+			_, _, tagSize := protowire.ConsumeTag(message)
+			value, _ := protowire.ConsumeBytes(message[tagSize:])
+			fields[number] = append(fields[number], value)
+		} else {
+			isAll = false
+		}
+		message = message[size:]
+	}
+	return fields, isAll
 }
 
 // checkKept checks that a reader turns raw into the same object as NewObject
