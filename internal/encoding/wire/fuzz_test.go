@@ -109,6 +109,9 @@ func checkItems(t *testing.T, body []byte, items int) {
 	if err := json.Unmarshal(body, &list); err != nil {
 		t.Fatalf("%q was read as a list: %v", body, err)
 	}
+	if list["items"] == nil && items == 0 {
+		return // an empty list may omit its items
+	}
 	if err := json.Unmarshal(list["items"], &decoded); err != nil || len(decoded) != items {
 		t.Fatalf("%q: %d items; encoding/json %d, %v", body, items, len(decoded), err)
 	}
@@ -121,6 +124,6 @@ func FuzzListProtobuf(f *testing.F) {
 }
 
 func FuzzListJSON(f *testing.F) {
-	fuzzList(f, JSON,
+	fuzzList(f, JSON, `{"kind":"PodList"}`,
 		` { "items" : [ {"metadata":{"name":"a","managedFields":[]}} , 7 ] , "metadata" : { "resourceVersion":"7"}, "z":[[]] } `)
 }
