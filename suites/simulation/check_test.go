@@ -94,12 +94,16 @@ func (h *history) checkEnd(r *reconcile, since time.Duration) {
 		}
 		switch {
 		case h.Writes && h.mayIgnoreWrites(): // the floor may be that of a pending write
+		case serial < floor && h.AllowStale && h.mayBeStale() && h.floorReplicas[pair] != r.replica:
+			// A new leader works with its stale cache, which may be older than that of
+			// its predecessor.
 		case serial < floor && r.presence != present:
 			h.violations.add("live object given as removed", "%v; #%d was handled before", r, floor)
 		case serial < floor:
 			h.violations.add("older state read", "%v; %v#%d was handled before", r, i, floor)
 		case serial > floor && (r.handled() || r.outcome == requeued):
 			h.floors[pair] = serial
+			h.floorReplicas[pair] = r.replica
 		}
 	}
 }

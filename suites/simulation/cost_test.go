@@ -85,7 +85,8 @@ func (h *history) checkCosts() {
 		h.violations.add("too many lists and watches", "%d, want at most %d", large, limit)
 	}
 
-	if h.DivideCache { // an informer without a shard lists and watches a name that does not exist
+	small -= h.fetchedAtRest // the test has asked for these
+	if h.DivideCache {       // an informer without a shard lists and watches a name that does not exist
 		small -= 3 * h.Replicas * len(h.kinds())
 	}
 	if limit := 2*(h.serial+calls+starts) + retries*len(h.ids); small > limit {

@@ -30,7 +30,8 @@
 //   - A reconcile begins only under a Lease that was renewed in time. Its
 //     context ends when that is no longer so (term_test.go).
 //   - No reconcile reads an older state than an earlier one has handled, on any
-//     replica. So a standby whose watch is late catches up before it works.
+//     replica. So a standby whose watch is late catches up before it works,
+//     unless its cache is stale and AllowStale is set.
 //   - No read returns a state from before a write of its process, of any sort,
 //     even if the response is lost (write_test.go). A list may lack the pending
 //     write of another key.

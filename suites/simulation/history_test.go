@@ -196,6 +196,8 @@ type history struct {
 	writes             map[id][]write
 	reconciles         map[id][]*reconcile // in the order of their starts
 	floors             map[[2]id]int       // by parent and object: the newest serial that was handled
+	floorReplicas      map[[2]id]string    // who has handled it
+	fetchedAtRest      int                 // objects that the checks have read on demand
 	requests           []request
 	children           int // that reconciles have tried to create
 	enqueues           int // calls of Enqueue and Unpark

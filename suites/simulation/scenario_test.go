@@ -80,6 +80,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 			writes:             map[id][]write{},
 			reconciles:         map[id][]*reconcile{},
 			floors:             map[[2]id]int{},
+			floorReplicas:      map[[2]id]string{},
 			violations:         violations{},
 			failedRequests:     map[string]int{},
 			finalizerHistories: map[types.UID]*finalizerHistory{},
@@ -770,6 +771,9 @@ func (s *scenario) checkReplicas(v violations) {
 				v.add("wrong cache", "%s: %v", r.name, err)
 			}
 			cached = append(cached, states...)
+			if s.OnDemand && kind == inputs {
+				s.locked(func() { s.fetchedAtRest += len(states) })
+			}
 		}
 
 		s.checkParts(v, r)
