@@ -89,15 +89,8 @@ soak: ## informers under random faults; SOAK=10m
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 	$(GO) test ./controllerruntime/harkctrl/internal/scripted -count=1 -run Random -args -seeds 2000
 
-# The targets are found in the source, because go test -list would link the tests of every package.
 fuzz: ## each fuzz target; FUZZTIME=20s
-	@failed=; for package in $$($(GO) list $(PACKAGES) | sed 's|github.com/gocampus/hark|.|'); do \
-		for target in $$(grep -sho '^func Fuzz[[:alnum:]_]*' $$package/*_test.go | cut -d ' ' -f 2); do \
-			echo "$$package $$target"; \
-			$(GO) test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 5x $$package || failed="$$failed $$target"; \
-		done; \
-	done; \
-	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
+	GO="$(GO)" .ci/fuzz $(FUZZTIME) $(PACKAGES)
 
 mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for some
 	$(GO) build -o bin/mutants ./suites/mutants
