@@ -37,7 +37,11 @@ func (s sink) Info(_ int, message string, _ ...any) {
 	s.seen.Add(fmt.Sprint("info ", message, s.values))
 }
 
-func (s sink) Error(err error, message string, _ ...any) {
+func (s sink) Error(err error, message string, values ...any) {
+	// slog has no argument for an error, so it passes one as an attribute.
+	if at := slices.Index(values, any("err")); at >= 0 {
+		err, _ = values[at+1].(error)
+	}
 	s.seen.Add(fmt.Sprint("error ", message, s.values, err))
 }
 

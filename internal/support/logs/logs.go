@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"slices"
 
 	"github.com/go-logr/logr"
@@ -21,19 +22,20 @@ import (
 // is returned unchanged.
 func Adapt(logger *slog.Logger) *slog.Logger {
 	logger = cmp.Or(logger, slog.Default())
-	if _, isAdapted := logger.Handler().(handler); isAdapted {
+	_, isHidden := logger.Handler().(hiddenHandler)
+	if !isHidden && reflect.TypeOf(logger.Handler()) != logrHandlerType {
 		return logger
 	}
-
-	// The type of logr's handler is private, so find out by converting it. A
-	// handler that comes from logr is unwrapped to its original sink. Any other
-	// gets a sink that implements logr.Underlier, and needs no adapting.
-	converted := logr.FromSlogHandler(logger.Handler())
-	if _, wrapsHandler := converted.GetSink().(logr.Underlier); wrapsHandler {
-		return logger
-	}
-	return slog.New(handler{logger: converted})
+	return slog.New(handler{logger: logr.FromSlogHandler(hiddenHandler{logger.Handler()})})
 }
+
+// logrHandlerType is the private type that logr.ToSlogHandler returns.
+var logrHandlerType = reflect.TypeOf(logr.ToSlogHandler(logr.Discard()))
+
+// hiddenHandler keeps logr.FromSlogHandler from recognizing logr's own handler. It
+// would unwrap the user's sink and initialize it again, which is a data race, and
+// makes all the user's later log lines name the wrong caller.
+type hiddenHandler struct{ slog.Handler }
 
 // FromContext returns the logr logger of a context as Adapt would, or nil if
 // there is none.
