@@ -54,12 +54,12 @@ var interpreters = map[string]interpreter{
 	"ksh":    shell,
 	"mksh":   shell,
 	"zsh":    shell,
-	"fish":   shell,
+	"fish":   {code: "c", value: "o", repeats: true},
 	"python": {code: "c", value: "WX"},
 	"perl":   {code: "eE", value: "I", repeats: true},
 	"ruby":   {code: "e", value: "rIC", repeats: true},
-	"node":   {code: "ep", value: "rC"},
-	"nodejs": {code: "ep", value: "rC"},
+	"node":   {code: "ep", value: "rC", repeats: true},
+	"nodejs": {code: "ep", value: "rC", repeats: true},
 	"php":    {code: "r", value: "dc"},
 }
 

@@ -34,6 +34,8 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 		{"perl|-e|1;|-e|system '{name}'", true},
 		{"perl|-e|print @ARGV|--|-e|{name}", false},
 		{"python3|-c|print(sys.argv)|-c|{name}", false},
+		{"fish|-c|true|-c|{name}", true},
+		{"node|-e|1|-e|{name}", true},
 		{"bash|+x|-c|{name}", true},
 		{"nodejs|-e|{name}", true},
 		{"yq|--argjson|a|1|{name}", true},
