@@ -9,9 +9,9 @@ import (
 )
 
 // maxLateOutput limits the bytes that are kept after a program has ended. That is
-// far more than a pipe holds, so only a process that outlives the program can
+// more than a pipe holds, so only a process that outlives the program can
 // exceed it.
-const maxLateOutput = 16 << 20
+const maxLateOutput = 2 << 20
 
 // OutputPipe carries stdout or stderr of a program. Unlike a plain pipe, it ends
 // soon after the program does, even if a child of the program keeps it open.
