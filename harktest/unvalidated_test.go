@@ -21,11 +21,8 @@ import (
 
 // The server does not validate built-in kinds. So its defaults, subresources, tables and story
 // must work with any object. A panic fails the request or ends the test.
-func FuzzServer_handlesInvalidObjects(f *testing.F) {
-	for seed := range randtest.Scaled(uint64(4)) {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, seed uint64) {
+func TestServer_handlesInvalidObjects(t *testing.T) {
+	randtest.Run(t, 10, func(t *testing.T, seed uint64) {
 		withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
 			client, err := discovery.NewDiscoveryClientForConfigAndClient(s.Config(), httpClient(t, s))
 			if err != nil {
