@@ -136,8 +136,12 @@ cross: ## compile for all supported systems, with the flags of a release
 		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build $(BUILD) $(PACKAGES) || exit 1; \
 	done
 
-vuln: ## known vulnerabilities in the dependencies
-	.ci/vuln $(MODULES)
+GOVULNCHECK = "$$(.ci/tool govulncheck)" $(if $(VULNDB),-db "$(VULNDB)")
+
+# go install builds a release of the tool without go.work, so it may get older dependencies than the archives do.
+vuln: ## known vulnerabilities in the dependencies; VULNDB=file:///path for a copy of the database
+	$(GOVULNCHECK) work
+	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
 bench: ## Hark beside its peers; writes e2e/bench/README.md; ROWS=REGEXP for some groups
 	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc e2e/bench/README.md -timelines e2e/bench/chart/timelines

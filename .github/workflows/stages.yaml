@@ -41,8 +41,6 @@ jobs:
           path: ~/.cache/hark/cluster
           key: cluster-${{ runner.os }}-${{ matrix.stage }}-${{ hashFiles('e2e/cluster/recipe/**', 'e2e/cluster/recipe.go') }}
       - run: .ci/run ${{ matrix.stage }}
-        env:
-          VULN: required
       - if: failure() && matrix.stage == 'fuzz'
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
