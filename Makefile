@@ -136,10 +136,10 @@ cross: ## compile for all supported systems, with the flags of a release
 		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build $(BUILD) $(PACKAGES) || exit 1; \
 	done
 
-GOVULNCHECK = "$$(.ci/tool govulncheck)" $(if $(VULNDB),-db "$(VULNDB)")
+GOVULNCHECK = "$$(.ci/tool govulncheck)"
 
 # go install builds a release of the tool without go.work, so it may get older dependencies than the archives do.
-vuln: ## known vulnerabilities in the dependencies; VULNDB=file:///path for a copy of the database
+vuln: ## known vulnerabilities in the dependencies
 	$(GOVULNCHECK) work
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
