@@ -45,4 +45,5 @@ changelog:
 release:
   github: {owner: gocampus, name: hark}
   prerelease: auto
+  header: See the [changelog](https://github.com/gocampus/hark/blob/{{ .Tag }}/CHANGELOG.md) for what is new in this version.
   extra_files: [{glob: dist/krew/hark.yaml}]
