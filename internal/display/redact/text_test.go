@@ -139,3 +139,15 @@ func TestText_findsEarlierValuesInAnnotations(t *testing.T) {
 		t.Errorf("an earlier value is in %s", got)
 	}
 }
+
+func TestText_countsEarlierValuesTowardsTheSizeLimit(t *testing.T) {
+	secret := secretWith("current")
+	secret["metadata"] = map[string]any{"annotations": map[string]any{
+		"example.com/original": `{"stringData":{"v":"` + strings.Repeat("a", 8<<10) + `"}}`,
+	}}
+
+	got := redact.Text("no such team", slices.Repeat([]map[string]any{secret}, 500)...)
+	if got != redact.Withheld {
+		t.Errorf("got %q; want %q", got, redact.Withheld)
+	}
+}
