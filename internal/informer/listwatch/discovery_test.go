@@ -1,6 +1,7 @@
 package listwatch
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/support/sleep"
@@ -86,6 +88,25 @@ func TestSource_learnsFromASlowDiscoveryThatAKindIsGone(t *testing.T) {
 			if err := listError(t.Context(), source); !errors.Is(err, protocol.ErrKindGone) {
 				t.Errorf("got %v; want that the kind is gone", err)
 			}
+		}
+	})
+}
+
+// A namespace that is no longer watched must not fail the retries of the others.
+func TestDiscover_sharesNoAnswerThatWasCanceled(t *testing.T) {
+	afterOneList(t, func(t *testing.T, _ *discoveryServer, source *Source) {
+		retry := connection.Request{IsRetry: true}
+		ctx, cancel := context.WithCancel(t.Context())
+		_, _ = source.discover(ctx, retry, func(ctx context.Context) (kube.Kind, error) {
+			cancel()
+			return kube.Kind{}, ctx.Err()
+		})
+
+		kind, err := source.discover(t.Context(), retry, func(context.Context) (kube.Kind, error) {
+			return deploymentKind, nil
+		})
+		if err != nil || kind.GVK != deploymentKind.GVK {
+			t.Errorf("the next discovery returned %v, %v", kind.GVK, err)
 		}
 	})
 }
