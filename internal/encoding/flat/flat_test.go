@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 	"unique"
+	"unsafe"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -204,6 +205,21 @@ func TestDecode_leavesNoSpareCapacity(t *testing.T) {
 	got := codec.Decode(codec.Encode(object)).(*holder[[][]byte]).Value
 	if cap(got) != 5 || cap(got[0]) != 1 {
 		t.Errorf("the capacities are %d and %d", cap(got), cap(got[0]))
+	}
+}
+
+// A shared string holds the whole object in memory.
+func TestDecodeText_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
+	object := hold([]string{strings.Repeat("a", 200), strings.Repeat("b", 1000), strings.Repeat("c", 500_000)})
+	codec := flat.NewCodec(reflect.TypeOf(object))
+	expanded := codec.Encode(object).AppendBytes(nil)
+	first := codec.DecodeText(expanded).(*holder[[]string]).Value
+	second := codec.DecodeText(expanded).(*holder[[]string]).Value
+
+	for at, want := range []bool{false, false, true} {
+		if isShared := unsafe.StringData(first[at]) == unsafe.StringData(second[at]); isShared != want {
+			t.Errorf("a string of %d bytes is shared: %t", len(first[at]), isShared)
+		}
 	}
 }
 
