@@ -71,6 +71,19 @@ func TestManager_showsEachInformerAndWhatItLacks(t *testing.T) {
 	})
 }
 
+func TestManager_forgetsAnInformerThatWasRemovedBeforeTheStart(t *testing.T) {
+	inWorld(t, func(w *world) {
+		board := dash.New(dash.Options{})
+		mgr := w.newManager(ctrl.Options{}, board)
+		must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.Pod{}))
+		must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
+		w.check(mgr.GetCache().RemoveInformer(w.Context(), &corev1.Secret{}))
+
+		w.start(mgr)
+		w.shows(board, "informers", "id:pods", "!secrets")
+	})
+}
+
 func TestManager_showsAStandbyAndThenTheCountsOfItsControllers(t *testing.T) {
 	name := fmt.Sprint("unwrapped", time.Now().UnixNano()) // the registry is global
 	inWorld(t, func(w *world) {
