@@ -27,13 +27,13 @@ groups:
     annotations:
       summary: '{{ $value }} replicas may not use the Lease {{ $labels.name }}, so they cannot replace the leader.'
       action: hark_lease_status_reason names the replicas. Check their service account and its RBAC rules for Leases.
-  # A cache is stale only after 40 s of failures or 160 s of silence, so this rule does not wait any longer.
+  # A cache is stale only after 40 s without a watch or 160 s of silence, so this rule does not wait any longer.
   - alert: InformerStale
     expr: count by (namespace, job) (max by (namespace, job, informer) (hark_informer_stale) > 0)
     labels: {severity: critical}
     annotations:
-      summary: 'The watches of {{ $value }} kinds keep failing in at least one replica. That replica does not see their changes.'
-      action: hark_informer_stale names the replicas. Their logs and dashboards have the reason, such as a missing permission, a server that does not answer, or an object that cannot be decoded.
+      summary: 'The caches of {{ $value }} kinds are stale in at least one replica. That replica does not see their changes.'
+      action: hark_informer_stale names the replicas. Their logs and dashboards have the reason, such as a missing permission, a server that does not answer, an object that cannot be decoded, or a slow relist of many objects.
   - alert: InformerFailing
     expr: |
       count by (namespace, job) (max by (namespace, job, informer) (hark_informer_failures) > 0)

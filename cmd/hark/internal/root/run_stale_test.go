@@ -32,7 +32,7 @@ func TestRun_waitsAndIsNotReadyWhileACacheIsStale(t *testing.T) {
 	addr, get := healthAddress(t)
 	c := newCluster(t, harktest.Options{})
 	hark, lift := c.runWithStaleSecrets("--health", addr)
-	hark.says("Secret: the cache is stale, because the watch keeps failing; " +
+	hark.says("Secret: the cache is stale, because the watch is interrupted; " +
 		"runs that need it wait until the watch is back\n")
 
 	c.createSecret("default", "unseen")
@@ -62,7 +62,7 @@ func TestRun_goesOnAndStaysReadyWithAllowStale(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createSecret("default", "old")
 	hark, _ := c.runWithStaleSecrets("--health", addr, "--allow-stale")
-	hark.says("Secret: the cache is stale, because the watch keeps failing; " +
+	hark.says("Secret: the cache is stale, because the watch is interrupted; " +
 		"runs get old objects, as --allow-stale says\n")
 
 	c.createConfigMap("a", "1")

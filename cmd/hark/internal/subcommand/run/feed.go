@@ -144,8 +144,8 @@ func (c *clusterSource) explainUnavailable(err error) error {
 	return err
 }
 
-// printStale warns that the cache of a kind may be far behind the server,
-// because its watch keeps failing, and says whether the program still runs.
+// printStale warns that the cache of a kind may be far behind the server, and
+// says whether the program still runs. The cause may be a failure or a slow relist.
 func (c *clusterSource) printStale(kind string) {
 	switch {
 	case c.flags.allowStale:
