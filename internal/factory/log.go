@@ -189,6 +189,12 @@ func (l *failureLog) reportRecovery() {
 	}
 }
 
+// logOverdueWrite logs that the cache may have shown a state that its server never had.
+func (s *Shared) logOverdueWrite() {
+	s.factory.log.Warn("watch has not delivered a write for minutes, listing again",
+		"watch", s.Source.Name(), "hint", informer.OverdueWriteHint)
+}
+
 // logPanic logs the panic of an event handler.
 func (f *Factory) logPanic(p *informer.PanicError) {
 	f.log.Error("handler panicked", "error", p,

@@ -67,7 +67,8 @@ func newShared(f *Factory, id identity) *Shared {
 		Indexes: map[string]informer.IndexFunc{
 			informer.NamespaceIndex: informer.IndexByNamespace,
 		},
-		OnPanic: f.logPanic,
+		OnPanic:        f.logPanic,
+		OnOverdueWrite: s.logOverdueWrite,
 		Reflector: reflector.Options{
 			OnStatus: func(reflector.Status) { wakeLog() },
 			OnStale:  wakeLog,
