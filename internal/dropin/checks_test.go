@@ -111,20 +111,64 @@ func TestInformer_followsBySlowListsIfItMayNotWatch(t *testing.T) {
 	}
 }
 
-func TestInformer_sendsOnlyWatchesAfterAnOutage(t *testing.T) {
+func TestInformer_sendsOnlyWatchesAfterABriefOutage(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Start()
 		time.Sleep(time.Minute)
 		w.Server.ForgetRequests()
 
-		up := w.Server.GoDown()
-		time.Sleep(30 * time.Second)
-		rig.Must(w, up())
+		refuseConnections(w, 2*time.Second)
 		time.Sleep(10 * time.Minute)
 
 		for _, r := range w.Server.Requests() {
 			contract.Expect(w, "watch false", r.Verb, r.Query.Has("sendInitialEvents"))
 		}
+	})
+}
+
+func TestInformer_checksOnceAfterALongOutage(t *testing.T) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
+		w.Start()
+		time.Sleep(time.Minute)
+		w.Server.ForgetRequests()
+
+		refuseConnections(w, 13*time.Second)
+		time.Sleep(10 * time.Minute)
+
+		var limits []string
+		for _, r := range w.Server.Requests() {
+			if r.Verb == "list" || r.Query.Has("sendInitialEvents") {
+				limits = append(limits, r.Query.Get("limit"))
+			}
+		}
+		contract.Expect(w, w.Differs(`[]`, `["1"]`), fmt.Sprintf("%q", limits))
+	})
+}
+
+func TestInformer_checksOnlyWithASpareTokenButWaitsForTheAnswer(t *testing.T) {
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		limiter := flowcontrol.NewTokenBucketRateLimiter(1, 1)
+		w.Config.RateLimiter = limiter
+		w.Client = kubernetes.NewForConfigOrDie(w.Config)
+		w.Build("", nil)
+		for n := range 40 {
+			w.Put(fmt.Sprint("lost=", n))
+		}
+		w.Start()
+
+		busy, relax := context.WithCancel(t.Context())
+		go wait.UntilWithContext(busy, func(ctx context.Context) { _ = limiter.Wait(ctx) }, 0)
+		refuseConnections(w, 15*time.Second)
+		rig.Must(t, w.Server.Drop(contract.Object("lost")))
+		w.Server.Restart(harktest.RestartOptions{Renumber: true})
+		w.Server.Inject(harktest.Fault{Verb: "list", Delay: 5 * time.Second})
+		rig.Settle(30 * time.Second)
+		contract.Expect(t, "[lost=39]", w.Cached())
+
+		relax()
+		rig.Settle(time.Minute)
+		contract.Expect(t, "[]", w.Cached())
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/features"
 	featuretesting "k8s.io/client-go/features/testing"
+	"k8s.io/client-go/kubernetes"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -136,5 +137,40 @@ func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 			time.Sleep(20 * time.Second)
 		}
 		contract.Expect(w, "1", contract.Logged.TakeCount("clientgo.List"))
+	})
+}
+
+func TestInformer_namesTheRemedyForAStreamingListWithoutBookmarks(t *testing.T) {
+	for _, format := range []string{"changed=%d", "new%d=1"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+			w.Server.Inject(harktest.Fault{Verb: "watch", NoBookmarks: true})
+			w.Start()
+
+			// A manager of controller-runtime gives up after two minutes.
+			for n := range 20 {
+				rig.Must(t, w.Server.Put(contract.Object(fmt.Sprintf(format, n))))
+				time.Sleep(5 * time.Second)
+			}
+			contract.Expect(w, "1", contract.Logged.TakeCount("KUBE_FEATURE_WatchListClient=false"))
+		})
+	}
+}
+
+func TestInformer_logsTheRelistForAWriteToAnotherCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w.Start()
+
+		// This copy of the config has the same address, but other connections.
+		other := harktest.StartWith(t, harktest.Options{InMemory: true, StartVersion: 1e6}).Config()
+		other.Host = w.Config.Host
+		other.WrapTransport = w.Config.WrapTransport
+		w.Client = kubernetes.NewForConfigOrDie(other)
+		w.Put("phantom=1")
+		contract.Expect(w, "[phantom=1]", w.Cached())
+
+		rig.Settle(time.Hour)
+		contract.Expect(w, "[] 1", w.Cached(), contract.Logged.TakeCount("another cluster"))
 	})
 }

@@ -91,6 +91,9 @@ func retriableRefusal(response *http.Response) *apierrors.StatusError {
 	if !isRetriable || err != nil {
 		return nil
 	}
+
+	// To the reflector, 0 would mean that the server has not asked for a retry.
+	seconds = max(seconds, 1)
 	return apierrors.NewGenericServerResponse(
 		code, http.MethodGet, schema.GroupResource{}, "", response.Status, seconds, false)
 }

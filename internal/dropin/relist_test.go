@@ -79,3 +79,15 @@ func TestRelist_showsNewContentOfAnObjectThatStaysDecoded(t *testing.T) {
 		contract.Expect(w, "1 3", len(events.Take()), w.Store.List()[0].(*summary).Replicas)
 	})
 }
+
+func TestInformer_listsIfTheBookmarkOfAStreamingListLacksItsMark(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped[:1], func(w *contract.World) {
+		w.Put("a=1")
+		w.Server.Inject(harktest.Fault{Verb: "watch", NoInitialEnd: true})
+		w.Start()
+
+		// The server sends an ordinary bookmark each minute.
+		rig.Settle(90 * time.Second)
+		contract.Expect(w, w.Differs("false []", "true [a=1]"), w.Informer.HasSynced(), w.Cached())
+	})
+}

@@ -16,7 +16,8 @@ import (
 // A check asks for the server's version, to find out whether the server was
 // restored from a backup: see check.go. If a check fails, the watch must not
 // wait for its retries, because the watch may well work. So this file repeats
-// the check in a goroutine beside the watch.
+// the check in a goroutine beside the watch. The check after a long outage is made
+// in the same way: see planCheckAfterLongOutage.
 
 const (
 	// checkValidity is the time within which a repeated check must succeed. A

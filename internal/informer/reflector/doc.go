@@ -41,7 +41,8 @@
 //     watch.
 //   - A refused connection may mean that the server is being restored from a
 //     backup, which lowers its version. So the reflector checks that version
-//     before it watches again, except with Options.LikeClientGo: see check.go.
+//     before it watches again, except with Options.LikeClientGo. After a long
+//     outage of any kind, it checks with that option too: see check.go.
 //   - If requests keep failing, by default for 40 s, the sink is marked as
 //     stale: see Status.Stale.
 //   - An optional kind counts as synced while it is missing or forbidden: see

@@ -150,9 +150,13 @@ func (l *loop) publishCounts() {
 	defer r.mu.Unlock()
 
 	r.resume = l.machine.resume
-	r.status.Failures = l.machine.failures
 	r.status.LastEvent = l.lastReceivedAt
 	r.status.Counts = l.counts
+
+	// A stalled list counts as a failure, even while changes keep arriving.
+	if r.status.Reason != ErrListStalled {
+		r.status.Failures = l.machine.failures
+	}
 }
 
 // clearFailure forgets the newest failure after a request has worked. While a

@@ -101,10 +101,11 @@ func (m *machine) handleUnreadable(now time.Time) {
 		m.list.incomplete = true
 	case PhaseWatching:
 		// The first relist comes soon. If the object stays unreadable, further ones
-		// follow at much longer intervals. The first call updates m.relists, and
-		// the second can only bring the list forward.
+		// follow at much longer intervals, except that a drop-in must not be later
+		// than client-go. The first call updates m.relists, and the second can only
+		// bring the list forward.
 		m.scheduleRelist(now, m.settings.relistInterval)
-		if m.relists == 1 {
+		if m.relists == 1 || m.settings.likeClientGo {
 			m.scheduleRelist(now, m.settings.backoff)
 		}
 		m.extendDeadline(now, m.settings.idle)
