@@ -67,7 +67,7 @@ parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=
 	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
 
 outages: ## programs with many informers through outages, beside their peers; RUN=standby for some
-	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./controllerruntime/internal/outage -run 'Outages$$/$(RUN)' -args -all
+	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./controllerruntime/internal/outage -run '(Outages|Sequences)$$/$(RUN)' -args -all
 
 outages-real: ## the same for a leader on clientgo, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \

@@ -22,11 +22,11 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// A new leader brings its caches up to date, which takes a list of small kinds,
 	// and of all kinds after an outage. A program on the peer exits when it loses
 	// its Lease, and then lists everything too.
-	{".*", "start.*|refused-(30s|10m)|reset-30s|black-hole|lease-500", "hark.Manager", "lists|reads|KiB"},
+	{".*", "start.*|refused-(30s|5m.*|10m)|reset-30s|black-hole|lease-500", "hark.Manager", "lists|reads|KiB"},
 
 	// The peer never notices the restore, and keeps its wrong caches. Hark has a
 	// goroutine for each check that still waits for a spare token.
-	{".*", "restore", ".*", "lists|reads|KiB|goroutines"},
+	{".*", "restore,(refused|closed|timeout)", ".*", "lists|reads|KiB|goroutines"},
 
 	// After a long restart, Hark's lists come sooner than the peer's, and so closer
 	// together. Both have lost their Lease by then, and Hark's caches are current
@@ -40,6 +40,10 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// It is back while the peer still sleeps in its backoff, and must check for a
 	// restore before each watch. The server turns these small requests away.
 	{".*", "restart-5s,429", "hark.Manager", "reads"},
+
+	// If the server rejects its check for ten seconds, a restore can no longer be
+	// ruled out, so it lists. The peer makes no such promise.
+	{".*", ".*,busy-.*", "hark.Manager", "lists"},
 
 	// It obeys Retry-After, but takes no tokens for its watches. The peer sends
 	// fewer only because its retries fill the limiter, which costs it the Lease.

@@ -2,19 +2,25 @@ package outage
 
 import (
 	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
 	"net/http"
+	"os"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
 // event is something that happens to a program that has been running for a while.
 type event struct {
 	name string
-	// play returns when the trouble is over. If it is nil, the start is measured.
+	// play returns when the program can recover. If it is nil, the start is measured.
 	play func(*world)
 
 	isOldServer  bool // without streaming lists
@@ -50,9 +56,17 @@ var events = []event{
 	{name: "429-10s", play: overloaded(10 * time.Second), shedsLoad: true},
 	{name: "429-1m", play: overloaded(time.Minute), shedsLoad: true},
 	{name: "429-4m", play: overloaded(4 * time.Minute), shedsLoad: true},
+	{name: "refused-1s,busy-50", play: thenBusy(refused(time.Second), 50)},
+	{name: "refused-1s,busy-70", play: thenBusy(refused(time.Second), 70)},
+	{name: "refused-5m,busy-70", play: thenBusy(refused(5*time.Minute), 70)},
+	{name: "restart-5s,busy-50", play: thenBusy(restart(5*time.Second), 50)},
 	{name: "one-kind-500", play: failing(5*time.Minute, harktest.Fault{Resource: "quiet4s", Code: 500})},
 	{name: "lease-500", play: failing(20*time.Second, harktest.Fault{Resource: "leases", Code: 500})},
-	{name: "restore", play: restore},
+	{name: "restore,refused", play: thenRestored(refused(30 * time.Second)), hasQuickRecovery: true},
+	{name: "restore,closed", play: thenRestored(closed(30 * time.Second)), hasQuickRecovery: true},
+	{name: "restore,timeout", play: thenRestored(timingOut(time.Minute)), hasQuickRecovery: true},
+	{name: "restore,no-route", play: thenRestored(unroutable(30 * time.Second))},
+	{name: "restore,503", play: thenRestored(failing(30*time.Second, harktest.Fault{Code: 503}))},
 	{name: "410", play: expire},
 	{name: "410,old", play: expire, isOldServer: true},
 	{name: "rolling", play: rollingRestart},
@@ -97,12 +111,62 @@ func restartAndFillCaches(w *world) {
 	overloaded(2 * time.Second)(w)
 }
 
-// restore takes the server back to far lower versions.
-func restore(w *world) {
-	up := w.server.GoDown()
-	time.Sleep(30 * time.Second)
-	check(up())
-	w.server.Restart(harktest.RestartOptions{Renumber: true})
+// closed is a load balancer that accepts connections, but has no server for them.
+func closed(length time.Duration) func(*world) { return unreachable(length, 0, io.EOF) }
+
+// timingOut is a network that drops all packets.
+func timingOut(length time.Duration) func(*world) {
+	return unreachable(length, 30*time.Second, socketError(os.ErrDeadlineExceeded))
+}
+
+// unroutable is a machine that is switched off.
+func unroutable(length time.Duration) func(*world) {
+	return unreachable(length, time.Second, socketError(syscall.EHOSTUNREACH))
+}
+
+func socketError(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }
+
+// unreachable ends all watches, and lets each request fail with err after a delay.
+func unreachable(length, delay time.Duration, err error) func(*world) {
+	return intercepted(length, func(_ http.RoundTripper, r *http.Request) (*http.Response, error) {
+		if canceled := sleep.For(r.Context(), delay); canceled != nil {
+			return nil, canceled
+		}
+		return nil, err
+	})
+}
+
+// intercepted ends all watches, and passes the requests to f for some time.
+func intercepted(length time.Duration, f flaky.Interceptor) func(*world) {
+	return func(w *world) { w.during(length, f, func(w *world) { w.server.CloseWatches() }) }
+}
+
+// thenRestored ends an outage with a server that is back at far lower versions.
+func thenRestored(outage func(*world)) func(*world) {
+	return func(w *world) {
+		outage(w)
+		w.server.Restart(harktest.RestartOptions{Renumber: true})
+	}
+}
+
+// thenBusy ends an outage with a server that stays busy for the rest of the run.
+func thenBusy(outage func(*world), percent int) func(*world) {
+	return func(w *world) {
+		outage(w)
+		w.locked(func() { w.intercept = rejectReads(percent) })
+	}
+}
+
+// rejectReads answers some reads with 429, at random. It spares the Lease and the
+// writes, so that their delays are the work of the informers and not of chance.
+func rejectReads(percent int) flaky.Interceptor {
+	return func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		isRead := r.Method == http.MethodGet && !isLease(r)
+		if isRead && rand.N(100) < percent {
+			return flaky.Throttle(r), nil
+		}
+		return next.RoundTrip(r)
+	}
 }
 
 // failing ends all watches, and lets requests fail for some time.

@@ -145,13 +145,7 @@ func lead(ctx context.Context, api kubernetes.Interface, lease string, onLoss fu
 // clientset does if its QPS is set.
 func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGroup) getter {
 	w.sharesLimiter = w.qps != noLimit
-	config, newInformer := w.config(), toolscache.NewSharedIndexInformer
-	if s == harkClientGo {
-		newInformer = clientgo.NewSharedIndexInformer
-	}
-	if s == harkClientGo && !w.isUnwrapped {
-		config = clientgo.WrapConfig(config)
-	}
+	config := w.clientGoConfig(s)
 	api, custom := kubernetes.NewForConfigOrDie(config), dynamic.NewForConfigOrDie(config)
 	running.Go(func() { w.keepWriting(ctx, api) })
 	running.Go(func() { w.keepLease(ctx, api) })
@@ -167,14 +161,7 @@ func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGro
 	var required []toolscache.InformerSynced
 	for n, namespace := range w.watched() {
 		add := func(example runtime.Object, lw toolscache.ListerWatcher) toolscache.SharedIndexInformer {
-			if w.isHandwritten {
-				known := toolscache.ToListerWatcherWithContext(lw)
-				lw = &toolscache.ListWatch{
-					ListWithContextFunc: known.ListWithContext, WatchFuncWithContext: known.WatchWithContext,
-				}
-			}
-
-			i := newInformer(lw, example, 0, nil)
+			i := w.newInformer(s, example, lw)
 			stores[[2]string{kindOf(example), w.namespaces[n]}] = i.GetStore()
 			running.Go(func() { i.RunWithContext(ctx) })
 			return i
@@ -211,6 +198,31 @@ func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGro
 		})
 	}
 	return get
+}
+
+// clientGoConfig returns the config for the side clientGo or harkClientGo.
+func (w *world) clientGoConfig(s side) *rest.Config {
+	if s == harkClientGo && !w.isUnwrapped {
+		return clientgo.WrapConfig(w.config())
+	}
+	return w.config()
+}
+
+// newInformer returns an informer for the side clientGo or harkClientGo.
+func (w *world) newInformer(
+	s side, example runtime.Object, lw toolscache.ListerWatcher,
+) toolscache.SharedIndexInformer {
+	if w.isHandwritten {
+		known := toolscache.ToListerWatcherWithContext(lw)
+		lw = &toolscache.ListWatch{
+			ListWithContextFunc: known.ListWithContext, WatchFuncWithContext: known.WatchWithContext,
+		}
+	}
+
+	if s == harkClientGo {
+		return clientgo.NewSharedIndexInformer(lw, example, 0, nil)
+	}
+	return toolscache.NewSharedIndexInformer(lw, example, 0, nil)
 }
 
 func kindOf(o runtime.Object) string {

@@ -285,8 +285,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	case r.Method == http.MethodGet:
 		w.result.reads++
-		isNarrow := query.Get("limit") == "1" || query.Has("fieldSelector")
-		if isOK && isList(r) && !isNarrow {
+		if isOK && isFullList(r) {
 			w.result.lists++
 		}
 		if isList(r) || query.Has("watch") {
@@ -337,6 +336,13 @@ func isList(r *http.Request) bool {
 		return false
 	}
 	return strings.HasPrefix(class, "GET ") || r.URL.Query().Has("sendInitialEvents")
+}
+
+// isFullList is like isList, but leaves out checks and lists of a single name.
+func isFullList(r *http.Request) bool {
+	query := r.URL.Query()
+	isNarrow := query.Get("limit") == "1" || query.Has("fieldSelector")
+	return isList(r) && !isNarrow
 }
 
 func (w *world) locked(f func()) {
