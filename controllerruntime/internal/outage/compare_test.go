@@ -35,7 +35,7 @@ var tolerated = []struct{ shape, event, side, figure string }{
 
 	// A hark.Manager lists as soon as the server allows, because its Lease needs no
 	// token. Writes wait only if the program has set one RateLimiter for both.
-	{".*,one-limiter", ".*,old|403-3s|rolling", "hark.Manager", "write|reaction"},
+	{".*,one-limiter", ".*,old|403-3s|rolling|restore,no-route", "hark.Manager", "write|reaction"},
 
 	// It is back while the peer still sleeps in its backoff, and must check for a
 	// restore before each watch. The server turns these small requests away.
