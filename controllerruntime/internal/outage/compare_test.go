@@ -24,9 +24,19 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// its Lease, and then lists everything too.
 	{".*", "start.*|refused-(30s|5m.*|10m)|reset-30s|black-hole|lease-500", "hark.Manager", "lists|reads|KiB"},
 
-	// The peer never notices the restore, and keeps its wrong caches. Hark has a
-	// goroutine for each check that still waits for a spare token.
-	{".*", "restore,(refused|closed|timeout)", ".*", "lists|reads|KiB|goroutines"},
+	// The peer never notices the restore, and keeps its wrong caches.
+	{".*", "restore,(refused|closed|timeout|black-hole)", ".*", "lists|reads|KiB"},
+
+	// Hark has a goroutine for each check that still waits for a spare token.
+	{"200-namespaces,.*", "restore,.*|refused-5m,busy-70", "clientgo", "goroutines"},
+
+	// 400 checks need three minutes at 5 QPS, which is no quick recovery. But the
+	// peer never recovers.
+	{"200-namespaces,.*", "restore,(refused|closed|timeout)", "clientgo", "current"},
+
+	// Both sides log each failed try, but Hark tries more often. Only WrapConfig
+	// gives its informers a common limit for these lines.
+	{".*,unwrapped", "restore,no-route", "clientgo", "logs"},
 
 	// After a long restart, Hark's lists come sooner than the peer's, and so closer
 	// together. Both have lost their Lease by then, and Hark's caches are current

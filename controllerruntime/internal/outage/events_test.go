@@ -3,7 +3,6 @@ package outage
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -65,6 +64,7 @@ var events = []event{
 	{name: "restore,refused", play: thenRestored(refused(30 * time.Second)), hasQuickRecovery: true},
 	{name: "restore,closed", play: thenRestored(closed(30 * time.Second)), hasQuickRecovery: true},
 	{name: "restore,timeout", play: thenRestored(timingOut(time.Minute)), hasQuickRecovery: true},
+	{name: "restore,black-hole", play: thenRestored(blackHole)},
 	{name: "restore,no-route", play: thenRestored(unroutable(30 * time.Second))},
 	{name: "restore,503", play: thenRestored(failing(30*time.Second, harktest.Fault{Code: 503}))},
 	{name: "410", play: expire},
@@ -153,16 +153,18 @@ func thenRestored(outage func(*world)) func(*world) {
 func thenBusy(outage func(*world), percent int) func(*world) {
 	return func(w *world) {
 		outage(w)
-		w.locked(func() { w.intercept = rejectReads(percent) })
+		w.locked(func() { w.intercept = w.rejectReads(percent) })
 	}
 }
 
 // rejectReads answers some reads with 429, at random. It spares the Lease and the
 // writes, so that their delays are the work of the informers and not of chance.
-func rejectReads(percent int) flaky.Interceptor {
+func (w *world) rejectReads(percent int) flaky.Interceptor {
 	return func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 		isRead := r.Method == http.MethodGet && !isLease(r)
-		if isRead && rand.N(100) < percent {
+		var isUnlucky bool
+		w.locked(func() { isUnlucky = w.random.IntN(100) < percent })
+		if isRead && isUnlucky {
 			return flaky.Throttle(r), nil
 		}
 		return next.RoundTrip(r)

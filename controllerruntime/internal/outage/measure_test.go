@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // result covers an event and the recovery from it.
@@ -44,7 +45,8 @@ const (
 
 // measure plays an event on one side, in virtual time.
 func measure(t *testing.T, s shape, e event, side side) (r result) {
-	synctest.Test(t, func(t *testing.T) { r = newWorld(t, s, e).run(t.Context(), e, side) })
+	seed := randtest.Seed(t)
+	synctest.Test(t, func(t *testing.T) { r = newWorld(t, s, e, seed).run(t.Context(), e, side) })
 
 	// Hark's elector does not report a loss. It stops the work by this rule.
 	if side == harkManager && r.leaseGap > renewDeadline {

@@ -134,11 +134,8 @@ var (
 		injected("503", harktest.Fault{Code: 503}),
 		injected("503,wait", harktest.Fault{Code: 503, RetryAfter: 5 * time.Second}),
 	})
-	rejections = []fault{
-		intercepting("busy-50", rejectReads(50)),
-		intercepting("busy-70", rejectReads(70)),
-	}
-	allFaults = slices.Concat(outages, rejections, []fault{
+	rejections = []fault{rejecting(50), rejecting(70)}
+	allFaults  = slices.Concat(outages, rejections, []fault{
 		{"429,wait", overloaded},
 		injected("429", harktest.Fault{Code: 429}),
 		injected("401", harktest.Fault{Code: 401}),
@@ -163,6 +160,12 @@ func injected(name string, f harktest.Fault) fault {
 
 func intercepting(name string, f flaky.Interceptor) fault {
 	return fault{name, func(length time.Duration) func(*world) { return intercepted(length, f) }}
+}
+
+func rejecting(percent int) fault {
+	return fault{fmt.Sprint("busy-", percent), func(length time.Duration) func(*world) {
+		return func(w *world) { intercepted(length, w.rejectReads(percent))(w) }
+	}}
 }
 
 // breakBodies lets each response fail with err after a few objects.
@@ -228,7 +231,7 @@ func restoreRecentBackup(w *world) {
 // play runs one script. The seed also chooses the server's age and the encoding.
 func (g group) play(t *testing.T, seed uint64, script []step, s side) (o outcome) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, g.shape, event{isOldServer: seed&1 != 0})
+		w := newWorld(t, g.shape, event{isOldServer: seed&1 != 0}, seed)
 		config := w.clientGoConfig(s)
 		if seed&2 != 0 {
 			config.ContentType = runtime.ContentTypeJSON

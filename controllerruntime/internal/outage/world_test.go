@@ -3,6 +3,7 @@ package outage
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"strings"
@@ -119,6 +120,7 @@ type world struct {
 	namespaces []string
 
 	mu        sync.Mutex
+	random    *rand.Rand
 	result    result
 	intercept flaky.Interceptor // nil unless an event decides the fate of requests
 	renewedAt time.Time
@@ -126,8 +128,8 @@ type world struct {
 	isHealed  bool              // the event is over
 }
 
-func newWorld(t *testing.T, s shape, e event) *world {
-	w := &world{shape: s, changes: map[int]time.Time{}}
+func newWorld(t *testing.T, s shape, e event, seed uint64) *world {
+	w := &world{shape: s, random: rand.New(rand.NewPCG(seed, 1)), changes: map[int]time.Time{}}
 	w.server = harktest.StartWith(t, harktest.Options{
 		InMemory: true, NoStreamingLists: e.isOldServer, RequestLimit: 1, StartVersion: 100_000,
 	})
