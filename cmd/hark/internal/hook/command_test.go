@@ -47,6 +47,10 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 		{"jq|--arg|n|{name}|$n|{name}.json", false},
 		{"awk|-v|n={name}|{print n}", false},
 		{"sh|-c|echo {kind}", false},
+		{"kubectl|get|node|-o=name|{name}", false},
+		{"timeout|5|/bin/kubectl|get|node|-owide|{name}", false},
+		{"kubectl|logs|-c|jq|{name}", false},
+		{"kubectl|exec|web|--|node|-e|{name}", true},
 		{"sh", false},
 	} {
 		words := strings.Split(tc.command, "|")
