@@ -143,12 +143,16 @@ kubectl_complete-hark in a directory of PATH.`,
 作为 kubectl 插件时不需要脚本：在 PATH 的某个目录里
 放一个指向本程序、名为 kubectl_complete-hark 的链接即可。`)
 
-	CompletionExamples = message(`# This shell
-source <({command} completion bash)
+	CompletionExamples = message(`# bash, in this shell
+eval "$({command} completion bash)"
+# zsh, in this shell
+autoload -Uz compinit && compinit && source <({command} completion zsh)
 # fish, permanently
 {command} completion fish > ~/.config/fish/completions/hark.fish`,
-		`# 当前 shell
-source <({command} completion bash)
+		`# bash，在当前 shell 生效
+eval "$({command} completion bash)"
+# zsh，在当前 shell 生效
+autoload -Uz compinit && compinit && source <({command} completion zsh)
 # fish，长期生效
 {command} completion fish > ~/.config/fish/completions/hark.fish`)
 )

@@ -67,7 +67,7 @@ DELETED 为止。对象不再匹配选择器不算删除。
 {command} run deployments -A --dry-run -- ./check.sh
 # Handle each ConfigMap with this label, then end
 {command} run configmaps -l app=web --once -- ./sync.sh {namespace} {name}
-# Only when the pod template changes; park after five failures
+# Only when the pod template changes, and park after five failures
 {command} run deploy --when 'old != null && object != null && object.spec.template != old.spec.template' --max-tries 5 -- ./notify.py
 # Keep one Python program per worker running
 {command} run pods,nodes --stream --workers 4 -- python3 watcher.py`,
