@@ -45,8 +45,8 @@ type Cluster struct {
 
 // Connect reads the kubeconfig, and returns a Cluster for the targets. It sends
 // no request. The caller must call Client.CloseIdle when it is done.
-func Connect(env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error) {
-	client, defaultNamespace, err := flags.Connection.Client()
+func Connect(ctx context.Context, env *cmdutil.Env, flags *Flags, targets []Target) (*Cluster, error) {
+	client, defaultNamespace, err := flags.Connection.Client(ctx)
 	if err != nil {
 		return nil, err
 	}

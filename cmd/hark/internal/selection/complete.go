@@ -144,7 +144,7 @@ func (f *Flags) matchingKinds(typed string) []string {
 // the typed text. It searches the namespaces of --namespace, or that of the
 // context.
 func (f *Flags) completeObjectNames(ctx context.Context, kind, typed string) []string {
-	client, namespace, err := f.Connection.Client()
+	client, namespace, err := f.Connection.Client(ctx)
 	if err != nil {
 		return nil
 	}

@@ -140,7 +140,7 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []stri
 	// RBAC rules need the group and resource of each type, which only the
 	// server knows. The primary types are those for whose objects the program
 	// runs, unlike those of --related.
-	cluster, err := selection.Connect(env, o.run.Selection, targets)
+	cluster, err := selection.Connect(cmd.Context(), env, o.run.Selection, targets)
 	if err != nil {
 		return err
 	}
