@@ -190,8 +190,8 @@ func TestUse_refusesAShardSelector(t *testing.T) {
 	}
 }
 
-func TestUse_logsOnceIfItCannotShowOwnWrites(t *testing.T) {
-	const text = "only when the watch brings them"
+func TestUse_logsOnceIfItLacksOwnWritesAndTheLowPeak(t *testing.T) {
+	const text = "can need more memory than in client-go"
 	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
 		w.Start()
 		time.Sleep(time.Hour)

@@ -42,7 +42,7 @@ func TestOrder_aMarkerOvertakesEarlierChanges(t *testing.T) {
 }
 
 // The response to a patch brings a child that names a new parent, while that
-// parent is still on its way. Leaving out WrapConfig saves the child.
+// parent is still on its way.
 func TestOrder_aLivingChildLooksLikeAnOrphan(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Put("old=", "child=old") // the label v names the parent
@@ -70,6 +70,27 @@ func TestOrder_aLivingChildLooksLikeAnOrphan(t *testing.T) {
 		}
 		contract.Expect(w, want, w.Server.Get(w.Context(), contract.Object("child")))
 	})
+}
+
+// This is the guide's way to keep client-go's order. Unlike leaving out WrapConfig,
+// it keeps the low peak too: see TestRoutes_differInWhetherTheyHoldAWholeList.
+func TestOrder_isKeptIfOnlyTheInformersHaveAWrappedClient(t *testing.T) {
+	for _, b := range contract.Wrapped {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, contract.Hark)
+			config := w.Server.Config()
+			w.Client = kubernetes.NewForConfigOrDie(config)
+			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
+			reader := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(config))
+			rig.Must(t, clientgo.Use(w.Factory, reader.CoreV1().ConfigMaps(""), nil))
+			w.Lister = w.Factory.Core().V1().ConfigMaps().Lister()
+			startWithLateWatches(w)
+
+			rig.Must(t, w.Server.Create(t.Context(), contract.Object("earlier=1")))
+			contract.Expect(t, "[earlier=1 marker=1]", listAfterMarker(w))
+			contract.Expect(t, "true []", hasHarksInformer(w), contract.Logged.Take())
+		})
+	}
 }
 
 // The client that is passed to Use decides for its kind. Here ConfigMaps keep

@@ -85,6 +85,38 @@ func ExampleListWatch() {
 	// Output: found: true
 }
 
+// This informer replaces one whose handwritten cache.ListWatch sets a selector. The
+// program never writes, but WrapConfig keeps its peak of memory low.
+func ExampleNewSharedIndexInformer() {
+	server, err := harktest.New(harktest.Options{NoStreamingLists: true})
+	if err != nil {
+		panic(err)
+	}
+	defer server.Close()
+	const namespace = "default"
+	for _, app := range []string{"web", "db"} {
+		pod := metav1.ObjectMeta{Namespace: namespace, Name: app, Labels: map[string]string{"app": app}}
+		if err := server.Put(&corev1.Pod{ObjectMeta: pod}); err != nil {
+			panic(err)
+		}
+	}
+	config := server.Config()
+
+	client := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(config))
+	lw := clientgo.ListWatch(client.CoreV1().Pods(namespace), func(o *metav1.ListOptions) {
+		o.LabelSelector = "app=web"
+	})
+	informer := clientgo.NewSharedIndexInformer(lw, &corev1.Pod{}, 0, cache.Indexers{})
+
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go informer.RunWithContext(ctx)
+	cache.WaitForCacheSync(ctx.Done(), informer.HasSynced)
+
+	fmt.Println(informer.GetStore().ListKeys())
+	// Output: [default/web]
+}
+
 // List replaces lister.Pods("default").List(selector).
 func ExampleList() {
 	// A controller gets its indexer from podInformer.Informer().GetIndexer().

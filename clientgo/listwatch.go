@@ -24,9 +24,10 @@ import (
 // and decodes the responses itself, provided that the client was made from
 // [WrapConfig]. tweak sets the selectors of each request, and may be nil.
 //
-// Any other client, such as a fake or a wrapper, works too. But it may filter or
-// change objects, so its informer shows a write only when the watch delivers it,
-// and ListWatch logs that. Such a client is never asked for a streaming list.
+// A fake client works too. But avoid a client inside a wrapper type, which
+// ListWatch cannot tell from a fake. It is never asked for a streaming list, so on
+// any server its informer can need more memory at the start than client-go's. It
+// has no read-your-writes either. ListWatch logs both.
 func ListWatch[L runtime.Object](
 	client Client[L], tweak func(*metav1.ListOptions),
 ) cache.ListerWatcher {
@@ -48,11 +49,14 @@ func ListWatch[L runtime.Object](
 }
 
 // NewSharedIndexInformer is like cache.NewSharedIndexInformer in client-go. Use
-// it in a program without a generated factory. The informer has
-// read-your-writes if lw comes from [ListWatch], or from harkctrl through the
-// cache's option NewInformer. Any other ListerWatcher may filter or change
-// objects, so its informer saves memory, but shows a write only when the watch
-// delivers it.
+// it in a program without a generated factory. lw should come from [ListWatch],
+// with a client made from [WrapConfig], or from harkctrl through the cache's
+// option NewInformer.
+//
+// With any other ListerWatcher, the informer shows a write only when the watch
+// delivers it. Its cache is just as small, but each ordinary list is decoded as a
+// whole first. So unless both the server and lw support streaming lists, a start
+// can need more memory than with client-go.
 //
 // If example is not of the type that the client of ListWatch returns, the informer
 // never syncs. Its watch error handler, which logs by default, gets an error that
@@ -185,10 +189,12 @@ func isDirect(client any) bool {
 }
 
 // logIndirect tells the user that the informer of a client lacks
-// read-your-writes, because the client is not direct: see isDirect.
+// read-your-writes and the low peak, because the client is not direct: see
+// isDirect.
 func logIndirect(client any) {
-	const message = "Listers show the writes of this process only when the watch brings them; " +
-		"to see them at once, use a dynamic client, a metadata client " +
+	const message = "Listers show the writes of this process only when the watch brings them, " +
+		"and a list can need more memory than in client-go; " +
+		"to avoid both, use a dynamic client, a metadata client " +
 		"or one of client-gen 0.31 or later, without a wrapper"
 	klog.Background().Info(message, "client", fmt.Sprintf("%T", client))
 }
