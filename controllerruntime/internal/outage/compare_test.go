@@ -30,9 +30,17 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// Hark has a goroutine for each check that still waits for a spare token.
 	{"200-namespaces,.*", "restore,.*|refused-5m,busy-70", "clientgo", "goroutines"},
 
+	// Neither side notices this restore, and Hark's watches each keep a goroutine
+	// while they wait for their first event after the outage.
+	{".*,handwritten", "restore,refused", "clientgo", "goroutines"},
+
 	// 400 checks need three minutes at 5 QPS, which is no quick recovery. But the
 	// peer never recovers.
 	{"200-namespaces,.*", "restore,(refused|closed|timeout)", "clientgo", "current"},
+
+	// The peer has completed fewer lists only because its caches are still wrong when
+	// the run ends.
+	{"200-namespaces,.*", "restore,(no-route|503)", "clientgo", "lists"},
 
 	// Both sides log each failed try, but Hark tries more often. Only WrapConfig
 	// gives its informers a common limit for these lines.
