@@ -40,7 +40,7 @@ var tolerated = []struct{ shape, event, side, figure string }{
 
 	// The peer has completed fewer lists only because its caches are still wrong when
 	// the run ends.
-	{"200-namespaces,.*", "restore,(no-route|503)", "clientgo", "lists"},
+	{"(200|50)-namespaces,.*", "restore,(no-route|503)", "clientgo", "lists"},
 
 	// Both sides log each failed try, but Hark tries more often. Only WrapConfig
 	// gives its informers a common limit for these lines.
@@ -62,6 +62,10 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// If the server rejects its check for ten seconds, a restore can no longer be
 	// ruled out, so it lists. The peer makes no such promise.
 	{".*", ".*,busy-.*", "hark.Manager", "lists"},
+
+	// After an outage it checks a kind without bookmarks twice, and replaces its watch
+	// once more. A busy server makes it repeat each of these small requests.
+	{".*,unmarked", "refused-1s,busy-.*", "hark.Manager", "reads"},
 
 	// It obeys Retry-After, but takes no tokens for its watches. The peer sends
 	// fewer only because its retries fill the limiter, which costs it the Lease.
