@@ -63,9 +63,9 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// ruled out, so it lists. The peer makes no such promise.
 	{".*", ".*,busy-.*", "hark.Manager", "lists"},
 
-	// After an outage it checks a kind without bookmarks twice, and replaces its watch
-	// once more. A busy server makes it repeat each of these small requests.
-	{".*,unmarked", "refused-1s,busy-.*", "hark.Manager", "reads"},
+	// Each of its many watches also needs a check, or two without bookmarks. A busy
+	// server makes it repeat each of these small requests.
+	{".*-namespaces,.*", "refused-1s,busy-.*", "hark.Manager", "reads"},
 
 	// It obeys Retry-After, but takes no tokens for its watches. The peer sends
 	// fewer only because its retries fill the limiter, which costs it the Lease.

@@ -27,8 +27,8 @@
 //
 // TestSequences plays random sequences of faults to a single informer, and is
 // never repeated. Over a fixed set of scripts, Hark's cache must be wrong for no
-// longer than client-go's (plus 5 % with a handwritten ListWatch), and it must
-// request no more lists. Unless there was a restore, each script must end with a
-// correct cache. With -short, only that last rule is checked. -first-script selects
-// other scripts, and HARK_SEED a single one.
+// longer than client-go's, and it must request no more lists, apart from two
+// margins that the test explains. Unless there was a restore, each script must end
+// with a correct cache. With -short, only that last rule is checked. -first-script
+// selects other scripts, and HARK_SEED a single one.
 package outage
