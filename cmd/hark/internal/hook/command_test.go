@@ -51,6 +51,7 @@ func TestCommand_findsNamesInCode(t *testing.T) {
 		{"timeout|5|/bin/kubectl|get|node|-owide|{name}", false},
 		{"kubectl|logs|-c|jq|{name}", false},
 		{"kubectl|exec|web|--|node|-e|{name}", true},
+		{"env|KUBECTL=/bin/kubectl|sh|-c|echo {name}", true},
 		{"sh", false},
 	} {
 		words := strings.Split(tc.command, "|")
