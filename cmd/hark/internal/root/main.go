@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -33,11 +34,28 @@ func Main(ctx context.Context, p cmdutil.Process) int {
 	root.SetOut(env.Stdout)
 	root.SetErr(p.Err)
 
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
+	err = failIfUnfinished(env, cmd, err)
 	if env.TempDir != "" {
 		err = errors.Join(err, process.RemoveTempDir(env.TempDir))
 	}
 	return reportResult(env, err)
+}
+
+// failIfUnfinished makes an interruption a failure for the commands that end by
+// themselves. They may not even have begun, if their kubeconfig is a pipe.
+func failIfUnfinished(env *cmdutil.Env, cmd *cobra.Command, err error) error {
+	if !errors.Is(err, cmdutil.ErrInterrupted) {
+		return err
+	}
+	isOnce, _ := cmd.Flags().GetBool("once") // false for a command without this flag
+	if !isOnce && cmd.Name() != "manifest" {
+		return err
+	}
+
+	failure := cmdutil.NewFailure(env.Say(text.InterruptedEarly), "", err)
+	failure.Undone = true
+	return failure
 }
 
 // discardLogs stops client-go from logging to the terminal. The command reports

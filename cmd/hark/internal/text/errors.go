@@ -84,6 +84,9 @@ var (
 		"用 -l 按对象自身的标签选择，Namespace 也一样")
 )
 
+// InterruptedEarly is the error of a command that would have ended by itself.
+var InterruptedEarly = message("interrupted before the work was done", "命令被中断，工作尚未完成")
+
 // The error of a command whose time limit, --for, ended before it had listed
 // the existing objects. Without an error, its output would pass for complete.
 var (
