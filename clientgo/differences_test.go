@@ -166,7 +166,7 @@ func TestOrder_aClientFromAnotherConfigIsOvertaken(t *testing.T) {
 	})
 }
 
-// The remedy is to delete the objects one by one, or to leave out WrapConfig.
+// The remedy is to delete the objects one by one, or to wrap only the informers' config.
 func TestOrder_deleteCollectionIsOvertaken(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Put("single=1", "collective=1")
