@@ -14,8 +14,11 @@
 //	+siblings      all: the worker also lists the pods of the same node
 //	+unstreamed    all: the server seems to have no streaming lists
 //	+busy          all: with Job.SteadyFor, the cluster is busy instead of calm
+//	+gcoff         all: GOGC=off
+//	+memlimit=N    all: GOMEMLIMIT is N MiB; this must come last
 //	+hark          client-go, manager: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
+//	+unwrapped     client-go: with +hark, leave out WrapConfig
 //	+index         client-go: index pods by node
 //	+keep          client-go: a handler keeps the latest version of each pod
 //	+collect       client-go: list all pods periodically, instead of resyncs
@@ -36,6 +39,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
+	"runtime/debug"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +52,7 @@ import (
 	"github.com/gocampus/hark/e2e/bench/internal/order"
 	"github.com/gocampus/hark/e2e/bench/internal/process"
 	"github.com/gocampus/hark/e2e/bench/internal/rollouts"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -103,6 +110,22 @@ type Job struct {
 
 // has reports whether the job's side has a variant, such as "+hark".
 func (j *Job) has(variant string) bool { return strings.Contains(j.Side, variant) }
+
+// tuneGarbageCollector applies the variants "+gcoff" and "+memlimit". Other sides
+// get Go's defaults, whatever the environment says.
+func (j *Job) tuneGarbageCollector() {
+	percent := 100
+	if j.has("+gcoff") {
+		percent = -1
+	}
+	debug.SetGCPercent(percent)
+
+	limit := int64(math.MaxInt64)
+	if _, mebibytes, ok := strings.Cut(j.Side, "+memlimit="); ok {
+		limit = int64(must.Get(strconv.Atoi(mebibytes))) << 20
+	}
+	debug.SetMemoryLimit(limit)
+}
 
 // Result holds the measured values by name: times in seconds, sizes in bytes.
 type Result map[string]float64
@@ -178,6 +201,7 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 		j.measureAndExit(out, j.measureChurn)
 	}
 
+	j.tuneGarbageCollector()
 	result, err := j.measure()
 	if err != nil {
 		return err

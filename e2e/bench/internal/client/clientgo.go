@@ -130,7 +130,7 @@ func (j *Job) clientGoReconcile(
 // kind.
 func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
 	kind := j.Set.Kind
-	if j.has("+hark") {
+	if j.has("+hark") && !j.has("+unwrapped") {
 		config = clientgo.WrapConfig(config)
 	}
 	if !kind.Protobuf || j.has("+dynamic") {

@@ -44,7 +44,7 @@ func (s side) with(variant string) side { return side{s.name + variant, s.title}
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
-		relistGroup(s), largeGroup(s), steadyGroup(s),
+		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s), tunedCalmGroup(s),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),

@@ -2,6 +2,7 @@ package rows
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 )
@@ -26,6 +27,7 @@ func relistGroup(s Scale) Group {
 
 	trimmedListers := side{"client-go+slim+index", slimmed.title}
 	trimmedOperator := side{"manager+slim", "controller-runtime with a transform to six fields"}
+	unwrapped := side{harkListers.name + "+unwrapped", "`clientgo` without `WrapConfig`"}
 	unstreamed := func(name string, v value, peer, ours side) row {
 		return row{name: name, value: v, peer: peer.with("+unstreamed"), ours: ours.with("+unstreamed")}
 	}
@@ -44,6 +46,7 @@ func relistGroup(s Scale) Group {
 
 			{name: "listers-rss-relisted", value: rss, peer: listers, ours: harkListers},
 			unstreamed("listers-unstreamed-rss", oldRSS, listers, harkListers),
+			unstreamed("listers-unwrapped-unstreamed-rss", oldRSS, listers, unwrapped),
 			unstreamed("listers-unstreamed-start", oldStart, listers, harkListers),
 			{name: "listers-trimmed-heap", value: heap, peer: trimmedListers, ours: harkListers},
 			{name: "listers-trimmed-rss", value: rss, peer: trimmedListers, ours: harkListers},
@@ -110,4 +113,44 @@ func steadyGroup(s Scale) Group {
 			{name: "listers-busy", value: busy, peer: listers.with("+busy"), ours: harkListers.with("+busy")},
 		},
 	}
+}
+
+// tunedPeakGroup repeats the peak of largeGroup with a memory limit on both sides,
+// and shows what that costs at the start. Each limit is about twice the heap at
+// rest, which is the least that client-go needs for a relist.
+func tunedPeakGroup(s Scale) Group {
+	peer := listers.withMemoryLimit(3400)
+	ours := harkListers.withMemoryLimit(370)
+	return largeGroup(s).tuned("tuned-peak", peer, ours, "listers-large-rss", "listers-large-start")
+}
+
+// tunedCalmGroup repeats the calm cluster of steadyGroup without Go's periodic
+// garbage collection. Each limit is below that side's peak with the defaults.
+func tunedCalmGroup(s Scale) Group {
+	withoutGC := func(s side, mebibytes int) side {
+		limited := s.with("+gcoff").withMemoryLimit(mebibytes)
+		limited.title += " and `GOGC=off`"
+		return limited
+	}
+	peer := withoutGC(listers, 1100)
+	ours := withoutGC(harkListers, 170)
+	return steadyGroup(s).tuned("tuned-calm", peer, ours, "listers-calm")
+}
+
+func (s side) withMemoryLimit(mebibytes int) side {
+	return side{
+		name:  fmt.Sprintf("%s+memlimit=%d", s.name, mebibytes),
+		title: fmt.Sprintf("%s with `GOMEMLIMIT=%dMiB`", s.title, mebibytes),
+	}
+}
+
+// tuned returns a group that measures some rows of g again, with other sides.
+func (g Group) tuned(name string, peer, ours side, rowNames ...string) Group {
+	tuned := Group{Name: name, job: g.job, measure: g.measure}
+	for _, r := range g.rows {
+		if slices.Contains(rowNames, r.name) {
+			tuned.rows = append(tuned.rows, row{name: r.name + "-tuned", value: r.value, peer: peer, ours: ours})
+		}
+	}
+	return tuned
 }
