@@ -93,7 +93,7 @@ func wasEndedByUser(env *cmdutil.Env, err error) bool {
 	if failure, ok := errors.AsType[*cmdutil.Failure](err); ok && failure.Undone {
 		return false
 	}
-	isReaderGone := console.ReaderGone(env.Stdout.Err()) || console.ReaderGone(err)
+	isReaderGone := console.ReaderGone(env.Stdout.Err())
 	isInterrupted := errors.Is(err, context.Canceled) || errors.Is(err, cmdutil.ErrInterrupted)
 	return isReaderGone || isInterrupted
 }

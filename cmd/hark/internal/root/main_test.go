@@ -160,6 +160,16 @@ func TestReportResult_failsForAFullDiskButNotForAClosedPipe(t *testing.T) {
 	}
 }
 
+// The connection to the server can break with the same error as the output.
+func TestReportResult_failsForABrokenPipeThatIsNotTheOutput(t *testing.T) {
+	var said strings.Builder
+	env := cmdutil.NewEnv(cmdutil.Process{Out: io.Discard, Err: &said, Getenv: environment(nil).get})
+
+	if code := reportResult(env, brokenPipeError(t)); code == cmdutil.ExitDone || said.Len() == 0 {
+		t.Errorf("exit %d, %q; want a failure", code, said.String())
+	}
+}
+
 func TestOutput_writesNothingAfterAnError(t *testing.T) {
 	w := &failingWriter{err: syscall.EPIPE, writes: 1}
 	o := cmdutil.NewEnv(cmdutil.Process{Out: w, Getenv: environment(nil).get}).Stdout
