@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// ReaderGone reports whether an error means that the output has lost its reader.
+// ReaderGone reports whether the error of a write means that the output has lost
+// its reader.
 func ReaderGone(err error) bool {
 	return errors.Is(err, windows.ERROR_BROKEN_PIPE) ||
 		errors.Is(err, windows.ERROR_NO_DATA) ||
