@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/metadata"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
@@ -30,11 +31,7 @@ const (
 // flags of a command. Types and names are requested from the cluster. After an
 // error, such as an unreachable server, a completion simply offers nothing.
 func (f *Flags) addCompletions(cmd *cobra.Command) {
-	cmd.ValidArgsFunction = func(
-		cmd *cobra.Command, args []string, typed string,
-	) ([]string, cobra.ShellCompDirective) {
-		return f.completeArgument(cmd.Context(), args, typed), cobra.ShellCompDirectiveNoFileComp
-	}
+	cmd.ValidArgsFunction = interruptibleCompletion(f.completeArgument)
 
 	completeFlag(cmd, "namespace", f.completeNamespaceList)
 	for _, flag := range []string{"context", "cluster", "user"} {
@@ -50,10 +47,23 @@ func (f *Flags) addCompletions(cmd *cobra.Command) {
 func completeFlag(
 	cmd *cobra.Command, flag string, complete func(ctx context.Context, typed string) []string,
 ) {
-	cmdutil.CompleteFlag(cmd, flag,
-		func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-			return complete(cmd.Context(), typed), cobra.ShellCompDirectiveNoFileComp
+	cmdutil.CompleteFlag(cmd, flag, interruptibleCompletion(
+		func(ctx context.Context, _ []string, typed string) []string { return complete(ctx, typed) },
+	))
+}
+
+// interruptibleCompletion offers the choices of complete, and no file names. A
+// signal ends it even while complete waits for a kubeconfig that is a pipe.
+func interruptibleCompletion(
+	complete func(ctx context.Context, args []string, typed string) []string,
+) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		ctx := cmd.Context()
+		choices, _ := connect.ReadInterruptibly(ctx, func() ([]string, error) {
+			return complete(ctx, args, typed), nil
 		})
+		return choices, cobra.ShellCompDirectiveNoFileComp
+	}
 }
 
 // kubeconfigNames returns the values that the kubeconfig offers for the flag
