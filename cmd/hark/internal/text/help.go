@@ -132,13 +132,15 @@ var (
 	CompletionShort = message("Print the completion script of a shell", "输出 shell 补全脚本")
 
 	CompletionLong = message(`Print a script that completes commands, flags, types, names, namespaces and contexts.
-The script for bash needs the package bash-completion, as that of kubectl does.
+In bash, load the package bash-completion first, as you do for kubectl.
+The bash 3.2 of macOS needs version 1 of that package.
 
 The plugin "kubectl hark" needs no script. Create a link to this program with the name
 kubectl_complete-hark in a directory of PATH.`,
 		`输出 bash、zsh、fish 或 powershell 的补全脚本：
 可补全命令、选项、资源类型、名字、命名空间和 context。
-与 kubectl 相同，bash 需要安装 bash-completion。
+与 kubectl 相同，在 bash 里要先加载 bash-completion；
+macOS 自带的 bash 3.2 需要它的 1.x 版本。
 
 作为 kubectl 插件时不需要脚本：在 PATH 的某个目录里
 放一个指向本程序、名为 kubectl_complete-hark 的链接即可。`)
