@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/windows"
+
+	"github.com/gocampus/hark/internal/client/neterr"
 )
 
 // ReaderGone reports whether the error of a write means that the output has lost
@@ -14,7 +16,8 @@ import (
 func ReaderGone(err error) bool {
 	return errors.Is(err, windows.ERROR_BROKEN_PIPE) ||
 		errors.Is(err, windows.ERROR_NO_DATA) ||
-		errors.Is(err, io.ErrClosedPipe)
+		errors.Is(err, io.ErrClosedPipe) ||
+		neterr.IsReset(err)
 }
 
 // waitForBrokenPipe returns false at once. On Windows, the tool notices that
