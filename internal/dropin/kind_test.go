@@ -1,0 +1,132 @@
+package dropin_test
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// reconnect gives the world a new informer, whose client is made from config.
+func reconnect(w *contract.World, config *rest.Config) {
+	if w.IsHark {
+		config = clientgo.WrapConfig(config)
+	}
+	w.Client = kubernetes.NewForConfigOrDie(config)
+	w.Build("", nil)
+}
+
+// renamingBody is the body of a watch behind a broken proxy, which gives the
+// objects another kind while isBroken is set.
+type renamingBody struct {
+	io.ReadCloser
+	kind     string // as long as "ConfigMap", so that protobuf stays valid
+	isBroken *atomic.Bool
+}
+
+func (b renamingBody) Read(p []byte) (int, error) {
+	size, err := b.ReadCloser.Read(p)
+	if b.isBroken.Load() {
+		copy(p, bytes.ReplaceAll(p[:size], []byte("ConfigMap"), []byte(b.kind)))
+	}
+	return size, err
+}
+
+// behindRenamingProxy runs a test on both informers, in both encodings.
+func behindRenamingProxy(t *testing.T, kind string, test func(w *contract.World, isBroken *atomic.Bool)) {
+	encodings := map[string]string{"JSON": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf}
+	for title, contentType := range encodings {
+		contract.OnBoth(t, []contract.Backend{{Title: title}}, func(w *contract.World) {
+			var isBroken atomic.Bool
+			config := w.Server.Config()
+			config.ContentType = contentType
+			flaky.Install(config, flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+				response, err := next.RoundTrip(r)
+				if err == nil && r.URL.Query().Has("watch") {
+					response.Body = renamingBody{ReadCloser: response.Body, kind: kind, isBroken: &isBroken}
+				}
+				return response, err
+			}))
+			reconnect(w, config)
+
+			rig.Must(w, w.Server.Put(contract.Object("a=1"), contract.Object("b=1")))
+			test(w, &isBroken)
+		})
+	}
+}
+
+func TestStreamingList_ofAnotherKindIsReplacedByAnOrdinaryList(t *testing.T) {
+	behindRenamingProxy(t, "Something", func(w *contract.World, isBroken *atomic.Bool) {
+		isBroken.Store(true)
+		events := w.Handle()
+		w.Start()
+
+		contract.Expect(w, "true [a=1 b=1]", w.Informer.HasSynced(), w.Cached())
+		contract.Expect(w, "2", events.TakeCount("initial:"))
+	})
+}
+
+func TestStreamingList_ofAnotherKindDeletesNothingInARelist(t *testing.T) {
+	behindRenamingProxy(t, "Something", func(w *contract.World, isBroken *atomic.Bool) {
+		events := w.Handle()
+		w.Start()
+
+		isBroken.Store(true)
+		up := w.Server.GoDown()
+		rig.Must(w, w.Server.Update(w.Context(), contract.Object("b=2")))
+		rig.Must(w, w.Server.Put(contract.Object("c=1")))
+		w.Server.Compact()
+		rig.Must(w, up())
+
+		rig.Settle(30 * time.Second)
+		contract.Expect(w, "[a=1 b=2 c=1] 0", w.Cached(), events.TakeCount("delete:"))
+	})
+}
+
+func TestWatch_skipsAnEventOfAnotherKindAfterItsList(t *testing.T) {
+	behindRenamingProxy(t, "Namespace", func(w *contract.World, isBroken *atomic.Bool) {
+		w.Start()
+		w.Server.ForgetRequests()
+
+		isBroken.Store(true)
+		rig.Must(w, w.Server.Put(contract.Object("stray=1")))
+		synctest.Wait()
+		isBroken.Store(false)
+		rig.Must(w, w.Server.Put(contract.Object("c=1")))
+
+		rig.Settle(30 * time.Second)
+		contract.Expect(w, "[a=1 b=1 c=1] []", w.Cached(), w.Server.Requests())
+	})
+}
+
+func TestInformer_ignoresTheKindThatATypedExampleNames(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		newInformer := cache.NewSharedIndexInformer
+		if w.IsHark {
+			newInformer = clientgo.NewSharedIndexInformer
+		}
+		example := &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{Kind: "configmap"}}
+		informer := newInformer(clientgo.ListWatch(w.Client.CoreV1().ConfigMaps(""), nil), example, 0, nil)
+		go informer.RunWithContext(w.Context())
+		synctest.Wait()
+
+		rig.Must(w, w.Server.Put(contract.Object("a=1")))
+		synctest.Wait()
+		contract.Expect(w, "[default/a]", informer.GetStore().ListKeys())
+	})
+}
