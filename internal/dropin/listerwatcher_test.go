@@ -319,3 +319,26 @@ func TestTweak_mayRelyOnAVersionInTheFirstList(t *testing.T) {
 		contract.Expect(w, "[a=1]", w.Cached())
 	})
 }
+
+func TestListerWatcher_failsItsListWithAnObjectThatHasNoMetadata(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Fakes[0], contract.Hark)
+
+		// Only the first list is faulty.
+		var item runtime.Object = &runtime.Unknown{}
+		runInformer(w, &cache.ListWatch{
+			ListWithContextFunc: func(context.Context, metav1.ListOptions) (runtime.Object, error) {
+				list := &metav1.List{Items: []runtime.RawExtension{{Object: item}}}
+				item = contract.Object("a=1")
+				return list, nil
+			},
+			WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) {
+				return watch.NewFake(), nil
+			},
+		}, &corev1.ConfigMap{})
+		contract.Expect(w, "false []", w.Informer.HasSynced(), w.Cached())
+
+		rig.Settle(time.Minute)
+		contract.Expect(w, "true [a=1]", w.Informer.HasSynced(), w.Cached())
+	})
+}
