@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"slices"
 	"testing"
@@ -81,6 +82,42 @@ func TestDrainTimeout_interruptsTheRunsAndNamesThem(t *testing.T) {
 		if b.pool.Run(t.Context()) == nil {
 			t.Error("a second Run = nil; want an error")
 		}
+	})
+}
+
+// blockedLog is a slog.Handler whose reader has stalled.
+type blockedLog struct {
+	slog.Handler
+	unblock chan struct{}
+}
+
+func (blockedLog) Enabled(context.Context, slog.Level) bool { return true }
+
+func (l blockedLog) Handle(context.Context, slog.Record) error {
+	<-l.unblock
+	return nil
+}
+
+func TestDrainTimeout_interruptsTheRunsWhileTheLogIsBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := blockedLog{Handler: slog.DiscardHandler, unblock: make(chan struct{})}
+		b := newBench(t, sleepFor, workqueue.PoolOptions[string]{
+			DrainTimeout: 5 * time.Second,
+			Logger:       slog.New(log),
+		})
+		b.queue.Add("10h")
+		synctest.Wait()
+
+		b.stop()
+		time.Sleep(time.Minute)
+		close(log.unblock)
+		<-b.ended
+
+		b.expect(t, "0s 10h try 1 interrupted")
+		if got := b.all()[0].Duration; got != 5*time.Second {
+			t.Errorf("the run was interrupted after %v; want 5s", got)
+		}
+		b.queue.ShutDown()
 	})
 }
 
