@@ -17,6 +17,8 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -27,6 +29,7 @@ import (
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/logtest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
@@ -630,6 +633,32 @@ func TestReplicas_reportWhyALeaseCannotBeCreated(t *testing.T) {
 			Code:     code,
 			Message:  "not here",
 		}, 1, reason)
+	}
+}
+
+func TestElector_hintsAtWhyALeaseCannotBeCreated(t *testing.T) {
+	leases := coordinationv1.Resource("leases")
+	terminating := apierrors.NewForbidden(leases, "x", errors.New("it is being terminated"))
+	terminating.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: corev1.NamespaceTerminatingCause}}
+
+	for refusal, blamesRBAC := range map[*apierrors.StatusError]bool{
+		apierrors.NewForbidden(leases, "x", errors.New("no permission")): true,
+		apierrors.NewNotFound(corev1.Resource("namespaces"), "default"):  false,
+		terminating: false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t)
+			var logged logtest.Buffer
+			f.logger = logged.Logger()
+			f.server.Inject(harktest.Fault{Resource: "leases", Verb: "create", Status: &refusal.ErrStatus})
+			f.add("a", nil)
+			rig.Settle(time.Minute)
+
+			_, hint, _ := strings.Cut(logged.String(), "hint=")
+			if strings.Contains(hint, "RBAC") != blamesRBAC || strings.Contains(hint, "namespace") == blamesRBAC {
+				t.Errorf("%v: the hint is %s", refusal, hint)
+			}
+		})
 	}
 }
 

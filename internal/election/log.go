@@ -5,6 +5,9 @@ import (
 	"log/slog"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
@@ -107,7 +110,7 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 		// may succeed between writes that fail.
 		s.loggedFailure = status.Message
 		s.log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
-			"hint", "a single timeout is harmless; RBAC must allow get, create and update on leases")
+			"hint", hintFor(s.err))
 	case leadsUnsynced && !s.loggedOffer:
 		s.loggedOffer = true
 		s.log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas",
@@ -115,4 +118,13 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	case newHolder && !status.Working:
 		s.log(slog.LevelInfo, "standing by", "holder", status.Holder)
 	}
+}
+
+// hintFor says what to do about the failure in shard.err.
+func hintFor(err error) string {
+	// A missing Lease is simply created, so "not found" is about its namespace.
+	if isNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return "the namespace of the Lease is missing or being deleted; create it, or choose another one"
+	}
+	return "a single timeout is harmless; RBAC must allow get, create and update on leases"
 }
