@@ -80,7 +80,10 @@ var ErrHandedOver = election.ErrHandedOver
 // come and go at any time. It is safe for concurrent use.
 //
 // A process that cannot renew a Lease stops reconciling before another one may
-// start. It does not exit, and resumes when it has the Lease again.
+// start. It does not exit, and resumes when it has the Lease again. For four
+// times LeaseDuration after losing its last Lease, it closes each connection on
+// which a request for that Lease times out, in order to reach another API server.
+// That interrupts the other requests on the connection.
 type Elector struct{ handle }
 
 // handle lets a hark.Manager reach the implementation of an Elector, without

@@ -41,6 +41,10 @@ type Elector struct {
 	// while no election runs, and lines are then dropped.
 	logs chan slog.Record
 
+	// loggedReconnect is set once the log has said that connections are being
+	// closed: see reconnect.go. It is cleared when a term begins.
+	loggedReconnect bool
+
 	// election is the current or the last period in which Run was active. It is
 	// nil before the first Run.
 	election *election

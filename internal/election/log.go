@@ -96,6 +96,7 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 
 	switch {
 	case status.Working && !before.Working:
+		s.loggedReconnect = false
 		s.log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
 	case stoppedWorking && handedOver:
 		s.log(slog.LevelInfo, "lease released",

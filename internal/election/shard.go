@@ -281,8 +281,15 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 	ctx, cancel := context.WithTimeout(ctx, s.times.Deadline)
 	defer cancel()
 
+	ctx, used := traceConnection(ctx)
 	sent := time.Now()
 	object, err := s.leases.do(ctx, s.name, request, base)
+
+	// This comes first, because the machine answers a failure with a new request,
+	// which should not use the same connection.
+	if conn := used.Load(); conn != nil && isTimeout(err) {
+		s.reconnectIfLost(*conn)
+	}
 
 	s.updateMachine(func(now time.Time) {
 		if err != nil {
