@@ -69,8 +69,10 @@ func TestCommand_parksUnsafeNames(t *testing.T) {
 		{"delete|{name}", "all", "delete|all"},
 		{"delete|role/{name}", "system:A_b.c@d-1", "delete|role/system:A_b.c@d-1"},
 		{"delete|{namespace}|{name}", "a", "delete||a"},
-		{"delete|--|{name}", "--all", "delete|--|--all"},
-		{"--|{kind}|{namespace}|{name}", "$(a b)", "--|||$(a b)"},
+		{"delete|--|{name}", "all", "delete|--|all"},
+		{"delete|--|{name}", "--all", ""},
+		{"host|touch|--|{name}", "a;touch injected", ""},
+		{"--|{kind}|{namespace}|{name}", "$(a b)", ""},
 		{"get|{namespace}", "$(not used)", "get|"},
 		{"lock|-c|echo {name}", "$(touch owned)", ""},
 		{"lock|-c|{name}", "touch owned", ""},
@@ -89,6 +91,17 @@ func TestCommand_parksUnsafeNames(t *testing.T) {
 		}.ArgsFor(Key{Name: tc.name})
 		if (err != nil) != (tc.want == "") || err == nil && !slices.Equal(args, strings.Split(tc.want, "|")) {
 			t.Errorf("%s for %s: %q, %v", tc.args, tc.name, args, err)
+		}
+	}
+}
+
+func TestCommand_parksEachUnsafeValueAfterTwoDashes(t *testing.T) {
+	const unsafe = "a;reboot"
+	key := Key{Kind: unsafe, Namespace: unsafe, Name: unsafe}
+	for _, placeholder := range []string{"{kind}", "{namespace}", "{name}"} {
+		_, err := Command{Args: []string{"--", placeholder}}.ArgsFor(key)
+		if _, parks := errors.AsType[*ParkError](err); !parks || strings.Contains(err.Error(), "--") {
+			t.Errorf("%s: error %v; want to park, without recommending --", placeholder, err)
 		}
 	}
 }

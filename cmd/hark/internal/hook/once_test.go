@@ -147,7 +147,7 @@ func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 	var out collected
 	r := question("we$b {name}")
 	once := &Once{
-		Command: command("show", "{namespace}/{kind} {}", "$HOME;*", "{other}", "--", "{name}"),
+		Command: command("show", "{namespace}/{kind} {}", "$HOME;*", "{other}"),
 		Output:  &out,
 	}
 	if _, err := once.Run(t.Context(), r); err != nil {
@@ -175,7 +175,7 @@ func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 		"HARK_RESOURCE_VERSION=7",
 		"HARK_SCHEMA=hark.run/v1",
 		"HARK_TYPE=MODIFIED",
-		"[default/Pod {} $HOME;* {other} -- we$b {name}]",
+		"[default/Pod {} $HOME;* {other}]",
 	}
 	if d := cmp.Diff(want, lines); d != "" {
 		t.Errorf("-want +got:\n%s", d)

@@ -130,10 +130,8 @@ func TestRun_parksAnObjectWhoseNameIsAnOption(t *testing.T) {
 		}))
 	}
 
-	for args, want := range map[string]string{
-		"{name}":    `"--all" is not safe for {name}: `,
-		"-- {name}": "done with [-- --all]",
-	} {
+	const want = `"--all" is not safe for {name}: `
+	for _, args := range []string{"{name}", "-- {name}"} {
 		hark := c.run(append([]string{"roles", "--once", "--", program(t, "by-name")},
 			strings.Fields(args)...)...)
 		hark.exit()
