@@ -108,7 +108,7 @@ func showsStatus(event Event) bool { return event.Type != watch.EventDeleted }
 
 // statusOf is the default of Options.Status.
 func statusOf(event Event) string {
-	return status.Of(event.Kind.Group, event.Kind.Kind, event.Object)
+	return status.Of(event.Kind.Group, event.Kind.Kind, event.Object, event.Time)
 }
 
 // isDeleting reports whether an object is marked for deletion and still exists.

@@ -237,6 +237,43 @@ func TestPrinter_distinguishesKindsWithTheSameName(t *testing.T) {
 	}
 }
 
+func TestPrinter_showsTheAgeTypeAndObjectOfAnEvent(t *testing.T) {
+	const (
+		first = `"2026-03-01T08:00:00.000000Z"`
+		last  = `"2026-03-01T09:05:00.000000Z"`
+		web   = `{"kind":"Pod","name":"web"}`
+		whole = "last-seen=55m Warning BackOff pod/web: text"
+	)
+	for _, tc := range []struct{ group, fields, want string }{
+		{"", `"type":"Warning","reason":"BackOff","message":"text","involvedObject":` + web +
+			`,"firstTimestamp":` + first + `,"lastTimestamp":` + last, whole},
+		{"events.k8s.io", `"type":"Warning","reason":"BackOff","note":"text","regarding":` + web +
+			`,"deprecatedFirstTimestamp":` + first + `,"deprecatedLastTimestamp":` + last, whole},
+
+		{"", `"lastTimestamp":null,"eventTime":` + last, "last-seen=55m"},
+		{"", `"firstTimestamp":` + last, "last-seen=55m"},
+		{"", `"lastTimestamp":` + first + `,"series":{"lastObservedTime":` + last + `}`, "last-seen=55m"},
+		{"events.k8s.io", `"eventTime":` + last, "last-seen=55m"},
+		{"events.k8s.io", `"eventTime":null,"deprecatedFirstTimestamp":` + last, "last-seen=55m"},
+		{"events.k8s.io", `"eventTime":` + first + `,"series":{"count":2,"lastObservedTime":` + last + `}`,
+			"last-seen=55m (x2)"},
+
+		{"", `"lastTimestamp":"2026-03-01T10:00:30Z"`, "last-seen=0s"}, // a clock that is ahead
+		{"", `"lastTimestamp":"never","involvedObject":{"kind":"Node"}`, "node"},
+	} {
+		got := printAll(t, Options{}, []Event{{
+			Time:   time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC),
+			Type:   watch.EventAdded,
+			Kind:   Kind{Group: tc.group, Version: "v1", Kind: "Event"},
+			Key:    watch.Key{Namespace: "a", Name: "b"},
+			Object: decode(t, "{"+tc.fields+"}"),
+		}})
+		if want := "[10:00:00] Added    a/b " + tc.want + "\n"; got != want {
+			t.Errorf("%s:\ngot  %swant %s", tc.fields, got, want)
+		}
+	}
+}
+
 func TestParseFormat_rejectsUnknownFormats(t *testing.T) {
 	for _, format := range Formats() {
 		if got, err := ParseFormat(string(format)); got != format || err != nil {

@@ -219,24 +219,3 @@ func genericStatus(o map[string]any) string {
 	}
 	return ""
 }
-
-// eventStatus returns an Event's reason and message, and how often it was seen:
-// "BackOff: Back-off restarting … (x3)". In events.k8s.io the message is called
-// note.
-func eventStatus(o map[string]any) string {
-	summary := textAt(o, "reason")
-	message := cmp.Or(textAt(o, "message"), textAt(o, "note"))
-	if summary != "" && message != "" {
-		summary += ": "
-	}
-	summary += message
-
-	// Where the count is depends on the API group, and on whether the Event is
-	// part of a series.
-	for _, path := range [...][]string{{"series", "count"}, {"count"}, {"deprecatedCount"}} {
-		if n, _ := intAt(o, path...); n > 1 {
-			return fmt.Sprintf("%s (x%d)", summary, n)
-		}
-	}
-	return summary
-}

@@ -6,6 +6,7 @@ package status
 
 import (
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
@@ -13,14 +14,17 @@ import (
 // Of returns the state of an object of the given API group and kind, such as
 // "0/1 Pending" or "ready=1/3". It returns "" if there is nothing to say.
 // object is decoded JSON, in which any field may be missing or of the wrong
-// type.
+// type. now is the time up to which the age of an Event is counted.
 //
 // During a rollout, Of adds what is unfinished. "updated=1" is the number of
 // replicas with the newest template, and "observed=1/2" means that the
 // controller has seen generation 1 of the object, but not yet generation 2.
 //
 // The words are those of the API, and are not translated.
-func Of(group, kind string, object map[string]any) string {
+func Of(group, kind string, object map[string]any, now time.Time) string {
+	if kind == "Event" && (group == "" || group == "events.k8s.io") {
+		return eventStatus(object, now)
+	}
 	if statusOf, known := byKind[group+"/"+kind]; known {
 		return statusOf(object)
 	}
@@ -28,7 +32,7 @@ func Of(group, kind string, object map[string]any) string {
 }
 
 // byKind holds the functions for built-in kinds, by "group/Kind". The name of
-// the core group is empty. All other kinds use genericStatus.
+// the core group is empty. All other kinds except Events use genericStatus.
 var byKind = map[string]func(map[string]any) string{
 	"/Pod":                   podStatus,
 	"/Namespace":             phaseStatus,
@@ -36,7 +40,6 @@ var byKind = map[string]func(map[string]any) string{
 	"/PersistentVolumeClaim": phaseStatus,
 	"/Node":                  nodeStatus,
 	"/Service":               serviceStatus,
-	"/Event":                 eventStatus,
 	"/ConfigMap":             dataCountStatus,
 	"/Secret":                dataCountStatus,
 	"/Endpoints":             func(map[string]any) string { return "" },
@@ -54,7 +57,6 @@ var byKind = map[string]func(map[string]any) string{
 	"autoscaling/HorizontalPodAutoscaler":           autoscalerStatus,
 	"coordination.k8s.io/Lease":                     leaseStatus,
 	"discovery.k8s.io/EndpointSlice":                endpointSliceStatus,
-	"events.k8s.io/Event":                           eventStatus,
 	"networking.k8s.io/Ingress":                     addressStatus,
 	"policy/PodDisruptionBudget":                    disruptionBudgetStatus,
 	"storage.k8s.io/VolumeAttachment":               attachmentStatus,

@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 	"testing"
+	"time"
 
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 )
@@ -114,7 +115,7 @@ func TestOf_namesTheState(t *testing.T) {
 		if err := utiljson.Unmarshal([]byte(tc.object), &object); err != nil {
 			t.Fatal(err)
 		}
-		if got := Of(tc.group, tc.kind, object); got != tc.want {
+		if got := Of(tc.group, tc.kind, object, time.Time{}); got != tc.want {
 			t.Errorf("Of(%q, %q, %s) = %q; want %q", tc.group, tc.kind, tc.object, got, tc.want)
 		}
 	}
@@ -134,8 +135,9 @@ func FuzzOf_acceptsAnyObject(f *testing.F) {
 
 		for name := range byKind {
 			group, kind, _ := strings.Cut(name, "/")
-			Of(group, kind, object)
+			Of(group, kind, object, time.Time{})
 		}
-		Of("example.com", "Widget", object)
+		Of("", "Event", object, time.Time{})
+		Of("example.com", "Widget", object, time.Time{})
 	})
 }
