@@ -18,6 +18,8 @@ import (
 )
 
 const (
+	// burstName is the name of the ConfigMap that changes.
+	burstName = "burst"
 	// burstChanges is the number of times that the ConfigMap is changed.
 	burstChanges = 1000
 	// burstWork is the duration of one run of the worker, like that of a typical API
@@ -33,7 +35,7 @@ const (
 // and prints how many events arrived, how often the key was added to the queue,
 // and how often the worker ran.
 func (p *player) playBurst(ctx context.Context, tasks *taskGroup) error {
-	key := watch.Key{Namespace: namespace, Name: "burst"}
+	key := watch.Key{Namespace: namespace, Name: burstName}
 	p.screen.printTitle(text.DemoBurstTitle,
 		"changes", strconv.Itoa(burstChanges), "key", key.String())
 	ctx, cancel := context.WithCancelCause(ctx)

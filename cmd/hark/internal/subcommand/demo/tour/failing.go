@@ -43,6 +43,13 @@ func (p *player) runFailingController(ctx context.Context) error {
 		Name:      "check-settings",
 		Reconcile: p.reconcileSettings,
 		Queue:     hark.QueueOptions{Backoff: workqueue.Backoff{Base: time.Second, Max: time.Minute}},
+
+		// A key runs as soon as the ConfigMap that it needs is created or deleted.
+		Watches: []hark.Watch{hark.Reads[corev1.ConfigMap]()},
+
+		// Otherwise the dashboard would show hundreds of runs for the burst, while the
+		// terminal says how few the burst's own worker has needed.
+		Filter: func(_, changed *corev1.ConfigMap) bool { return changed.Name != burstName },
 	})
 	return manager.Run(ctx)
 }
