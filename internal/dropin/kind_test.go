@@ -31,34 +31,40 @@ func reconnect(w *contract.World, config *rest.Config) {
 	w.Build("", nil)
 }
 
-// renamingBody is the body of a watch behind a broken proxy, which gives the
-// objects another kind while isBroken is set.
+// rename has two words of the same length, so that protobuf stays valid.
+type rename struct{ from, to string }
+
+// unknownWords make client-go fail to decode an event.
+var unknownWords = []rename{{"ConfigMap", "Something"}, {"ADDED", "FOUND"}}
+
+// renamingBody is the body of a watch behind a broken proxy, which replaces a
+// word while isBroken is set.
 type renamingBody struct {
 	io.ReadCloser
-	kind     string // as long as "ConfigMap", so that protobuf stays valid
+	rename
 	isBroken *atomic.Bool
 }
 
 func (b renamingBody) Read(p []byte) (int, error) {
 	size, err := b.ReadCloser.Read(p)
 	if b.isBroken.Load() {
-		copy(p, bytes.ReplaceAll(p[:size], []byte("ConfigMap"), []byte(b.kind)))
+		copy(p, bytes.ReplaceAll(p[:size], []byte(b.from), []byte(b.to)))
 	}
 	return size, err
 }
 
 // behindRenamingProxy runs a test on both informers, in both encodings.
-func behindRenamingProxy(t *testing.T, kind string, test func(w *contract.World, isBroken *atomic.Bool)) {
+func behindRenamingProxy(t *testing.T, words rename, test func(w *contract.World, isBroken *atomic.Bool)) {
 	encodings := map[string]string{"JSON": runtime.ContentTypeJSON, "protobuf": runtime.ContentTypeProtobuf}
 	for title, contentType := range encodings {
-		contract.OnBoth(t, []contract.Backend{{Title: title}}, func(w *contract.World) {
+		contract.OnBoth(t, []contract.Backend{{Title: words.to + " in " + title}}, func(w *contract.World) {
 			var isBroken atomic.Bool
 			config := w.Server.Config()
 			config.ContentType = contentType
 			flaky.Install(config, flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 				response, err := next.RoundTrip(r)
 				if err == nil && r.URL.Query().Has("watch") {
-					response.Body = renamingBody{ReadCloser: response.Body, kind: kind, isBroken: &isBroken}
+					response.Body = renamingBody{ReadCloser: response.Body, rename: words, isBroken: &isBroken}
 				}
 				return response, err
 			}))
@@ -70,36 +76,40 @@ func behindRenamingProxy(t *testing.T, kind string, test func(w *contract.World,
 	}
 }
 
-func TestStreamingList_ofAnotherKindIsReplacedByAnOrdinaryList(t *testing.T) {
-	behindRenamingProxy(t, "Something", func(w *contract.World, isBroken *atomic.Bool) {
-		isBroken.Store(true)
-		events := w.Handle()
-		w.Start()
+func TestStreamingList_withUnexpectedEventsIsReplacedByAnOrdinaryList(t *testing.T) {
+	for _, words := range unknownWords {
+		behindRenamingProxy(t, words, func(w *contract.World, isBroken *atomic.Bool) {
+			isBroken.Store(true)
+			events := w.Handle()
+			w.Start()
 
-		contract.Expect(w, "true [a=1 b=1]", w.Informer.HasSynced(), w.Cached())
-		contract.Expect(w, "2", events.TakeCount("initial:"))
-	})
+			contract.Expect(w, "true [a=1 b=1]", w.Informer.HasSynced(), w.Cached())
+			contract.Expect(w, "2", events.TakeCount("initial:"))
+		})
+	}
 }
 
-func TestStreamingList_ofAnotherKindDeletesNothingInARelist(t *testing.T) {
-	behindRenamingProxy(t, "Something", func(w *contract.World, isBroken *atomic.Bool) {
-		events := w.Handle()
-		w.Start()
+func TestStreamingList_withUnexpectedEventsDeletesNothingInARelist(t *testing.T) {
+	for _, words := range unknownWords {
+		behindRenamingProxy(t, words, func(w *contract.World, isBroken *atomic.Bool) {
+			events := w.Handle()
+			w.Start()
 
-		isBroken.Store(true)
-		up := w.Server.GoDown()
-		rig.Must(w, w.Server.Update(w.Context(), contract.Object("b=2")))
-		rig.Must(w, w.Server.Put(contract.Object("c=1")))
-		w.Server.Compact()
-		rig.Must(w, up())
+			isBroken.Store(true)
+			up := w.Server.GoDown()
+			rig.Must(w, w.Server.Update(w.Context(), contract.Object("b=2")))
+			rig.Must(w, w.Server.Put(contract.Object("c=1")))
+			w.Server.Compact()
+			rig.Must(w, up())
 
-		rig.Settle(30 * time.Second)
-		contract.Expect(w, "[a=1 b=2 c=1] 0", w.Cached(), events.TakeCount("delete:"))
-	})
+			rig.Settle(30 * time.Second)
+			contract.Expect(w, "[a=1 b=2 c=1] 0", w.Cached(), events.TakeCount("delete:"))
+		})
+	}
 }
 
 func TestWatch_skipsAnEventOfAnotherKindAfterItsList(t *testing.T) {
-	behindRenamingProxy(t, "Namespace", func(w *contract.World, isBroken *atomic.Bool) {
+	behindRenamingProxy(t, rename{"ConfigMap", "Namespace"}, func(w *contract.World, isBroken *atomic.Bool) {
 		w.Start()
 		w.Server.ForgetRequests()
 
