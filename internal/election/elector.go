@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/bits"
 	"sync"
+	"time"
 
 	"github.com/gocampus/hark/internal/election/lease"
 	"github.com/gocampus/hark/internal/election/membership"
@@ -41,9 +42,12 @@ type Elector struct {
 	// while no election runs, and lines are then dropped.
 	logs chan slog.Record
 
-	// loggedReconnect is set once the log has said that connections are being
-	// closed: see reconnect.go. It is cleared when a term begins.
-	loggedReconnect bool
+	// reconnectedAt is when a connection was last closed: see reconnect.go. It is
+	// cleared when a term begins.
+	reconnectedAt time.Time
+
+	// reconnects is Status.Reconnects.
+	reconnects int
 
 	// election is the current or the last period in which Run was active. It is
 	// nil before the first Run.

@@ -5,9 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
@@ -96,7 +93,6 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 
 	switch {
 	case status.Working && !before.Working:
-		s.loggedReconnect = false
 		s.log(slog.LevelInfo, "lease acquired, working", "identity", status.Holder)
 	case stoppedWorking && handedOver:
 		s.log(slog.LevelInfo, "lease released",
@@ -111,7 +107,7 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 		// may succeed between writes that fail.
 		s.loggedFailure = status.Message
 		s.log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
-			"hint", hintFor(s.err))
+			"hint", failureHint(status))
 	case leadsUnsynced && !s.loggedOffer:
 		s.loggedOffer = true
 		s.log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas",
@@ -121,10 +117,9 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	}
 }
 
-// hintFor says what to do about the failure in shard.err.
-func hintFor(err error) string {
-	// A missing Lease is simply created, so "not found" is about its namespace.
-	if isNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+// failureHint says what to do about a failed request for a Lease.
+func failureHint(status membership.LeaseStatus) string {
+	if status.LacksNamespace {
 		return "the namespace of the Lease is missing or being deleted; create it, or choose another one"
 	}
 	return "a single timeout is harmless; RBAC must allow get, create and update on leases"

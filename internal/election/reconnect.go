@@ -47,9 +47,10 @@ func isTimeout(err error) bool { return neterr.IsTimeout(err) || apierrors.IsTim
 // out, if this process has just lost its last Lease. The caller does not hold mu.
 func (s *shard) reconnectIfLost(conn net.Conn) {
 	s.mu.Lock()
-	isLost := s.hasJustLostLastLease(time.Now())
+	now := time.Now()
+	isLost := s.hasJustLostLastLease(now)
 	if isLost {
-		s.logReconnect()
+		s.recordReconnect(now)
 	}
 	s.mu.Unlock()
 
@@ -73,16 +74,26 @@ func (s *shard) hasJustLostLastLease(now time.Time) bool {
 	return s.machine.IsRecordedHolder() && isRecent
 }
 
-// logReconnect queues one line for each interruption of the work, however many
-// connections are closed. The caller holds mu.
-func (s *shard) logReconnect() {
-	if s.loggedReconnect {
+// recordReconnect notes that a connection is being closed. It reports that once
+// for each interruption of the work. The caller holds mu.
+func (s *shard) recordReconnect(now time.Time) {
+	isReported := !s.reconnectedAt.IsZero()
+	s.reconnectedAt = now
+	if isReported {
 		return
 	}
 
-	s.loggedReconnect = true
+	s.reconnects++
+	s.notifyStatusChanged()
 	s.log(slog.LevelWarn, "lease requests time out, reconnecting to the API server",
 		"limit", reconnectDurations*s.times.Duration,
 		"hint", "this also interrupts other requests; check that each API server can reach etcd, "+
 			"or raise RenewDeadline and LeaseDuration if the server is only slow")
+}
+
+// mayBeCutByReconnect reports whether a request may have failed only because this
+// process has just closed its connection. It goes by the time, because HTTP/2
+// has no particular error for that. The caller holds mu.
+func (s *shard) mayBeCutByReconnect(err error) bool {
+	return !isTimeout(err) && time.Since(s.reconnectedAt) < s.times.Retry
 }

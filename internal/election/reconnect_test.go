@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -285,6 +286,31 @@ func TestReconnect_endsIfTheServerStaysSlow(t *testing.T) {
 		heal()
 		rig.Settle(latency)
 		m.asLeader.WantLast(t, "a")
+	})
+}
+
+// The errors of the requests that are cut would hide the cause. Each also names
+// another local port, so the log would not recognize them as repetitions.
+func TestReconnect_reportsTheTimeoutsAndNotTheRequestsThatItCuts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		p.startManager(replicas.Options{Name: "x"})
+		p.loseEtcd(harktest.Fault{Silent: true}, time.Hour)
+		rig.Settle(2 * time.Minute)
+
+		for line := range strings.Lines(p.log.String()) {
+			isTimeout := strings.Contains(line, context.DeadlineExceeded.Error())
+			if strings.Contains(line, "lease cannot be used") && !isTimeout {
+				t.Errorf("logged: %s", line)
+			}
+		}
+
+		// Later failures count again.
+		p.GoDown()
+		rig.Settle(10 * time.Second)
+		if !regexp.MustCompile("lease cannot be used.*refused").MatchString(p.log.String()) {
+			t.Errorf("the refused connection is not in the log:\n%s", p.log.String())
+		}
 	})
 }
 

@@ -329,6 +329,10 @@ func (s *shard) handleError(ctx context.Context, request lease.Request, err erro
 		// same error means that the namespace does not exist, and is reported.
 	case ctx.Err() == context.Canceled:
 		// The election has ended, and has cancelled its remaining requests.
+	case s.mayBeCutByReconnect(err):
+		// The cause to report is the timeout. If this failure has another one, a
+		// retry will show it.
+		s.err = cmp.Or(s.err, context.DeadlineExceeded)
 	default:
 		s.err = err
 	}

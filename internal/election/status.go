@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/election/lease"
@@ -26,7 +27,7 @@ const notSyncedMessage = "the caches of this process are not synced"
 // process as the leader for too long.
 func (e *Elector) Status() membership.Status {
 	e.mu.Lock()
-	status := membership.Status{Identity: e.options.Identity}
+	status := membership.Status{Identity: e.options.Identity, Reconnects: e.reconnects}
 	for _, s := range e.shards {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)
@@ -68,9 +69,14 @@ func (s *shard) updateStatus(now time.Time) {
 	if status := s.status(now); status != s.lastStatus {
 		s.logStatusChange(status)
 		s.lastStatus = status
-		close(s.changed)
-		s.changed = make(chan struct{})
+		s.notifyStatusChanged()
 	}
+}
+
+// notifyStatusChanged wakes the callers of StatusChanged. The caller holds mu.
+func (e *Elector) notifyStatusChanged() {
+	close(e.changed)
+	e.changed = make(chan struct{})
 }
 
 // status computes the current status of the Lease. The caller holds mu.
@@ -82,6 +88,10 @@ func (s *shard) status(now time.Time) membership.LeaseStatus {
 		status.Holder = record.Holder
 		status.Since = s.history.since
 	}
+
+	// A missing Lease is simply created, so "not found" is about its namespace.
+	status.LacksNamespace = isNotFound(s.err) ||
+		apierrors.HasStatusCause(s.err, corev1.NamespaceTerminatingCause)
 
 	namesAnother := status.Holder != "" && !s.machine.IsRecordedHolder()
 	anotherRenews := namesAnother && !s.machine.Expired(now)

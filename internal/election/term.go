@@ -187,6 +187,9 @@ func (s *shard) beginTerm(now time.Time) {
 		resumed:  s.continuesPreviousTerm(),
 	}
 
+	// The interruption is over, so the next one is logged again.
+	s.reconnectedAt = time.Time{}
+
 	// The holder has not changed, so recordMove will not list the interruption.
 	if s.term.resumed {
 		s.addMove(membership.Move{

@@ -15,6 +15,10 @@ type Status struct {
 	// Moves are the latest changes of holder, in the order in which this process
 	// saw them. The Elector drops older ones: see its addMove.
 	Moves []Move
+
+	// Reconnects counts the interruptions of the work in which this process has
+	// closed connections, in order to reach another API server.
+	Reconnects int
 }
 
 // LeaseStatus is one Lease as this process knows it.
@@ -50,6 +54,10 @@ type LeaseStatus struct {
 
 	// Message explains the Reason.
 	Message string
+
+	// LacksNamespace is set if the Lease cannot be created, because its namespace is
+	// missing or being deleted.
+	LacksNamespace bool
 }
 
 // The values of LeaseStatus.Reason.
