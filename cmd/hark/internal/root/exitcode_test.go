@@ -29,6 +29,18 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 	}
 }
 
+func TestRun_doesNotBlameRBACForAMissingLeaseNamespace(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	hark := c.run("configmaps", "--leader-elect", "--leader-elect-resource-namespace", "missing",
+		"--", program(t, "quiet")).listens(1)
+	hark.says("try: create the Lease's namespace")
+
+	hark.cancel(cmdutil.ErrTimeUp)
+	if code := hark.exit(); code != cmdutil.ExitError || strings.Contains(hark.err.String(), "on leases") {
+		t.Errorf("exit %d; want 1, and no word of permissions\n%s", code, hark.err)
+	}
+}
+
 func TestRun_failsIfWhenFailedAndTheCommandEndsByItself(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")

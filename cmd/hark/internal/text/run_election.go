@@ -78,12 +78,25 @@ var (
 	TryLeaseTimes = message(
 		"after a crash, wait for the Lease to expire; if the API server is slow, raise --leader-elect-renew-deadline and --leader-elect-lease-duration",
 		"如果持有者已崩溃，等 Lease 过期即可；如果是 API server 慢，请加大 --leader-elect-renew-deadline 和 --leader-elect-lease-duration")
+	TryLeaseNamespace = message(
+		"create the Lease's namespace, or choose another one with --leader-elect-resource-namespace",
+		"创建 Lease 所在的命名空间，或用 --leader-elect-resource-namespace 另选一个")
 	TrySameShards = message(
 		"finish the rollout, so that all replicas have the same --shards",
 		"完成滚动更新，让所有副本的 --shards 一致")
 	TryReplicaLogs = message(
 		"if this lasts, look for a long run or a failing watch in the logs of all replicas",
 		"如果迟迟不恢复，请查看各副本的日志，找出耗时过长的运行或失败的监听")
+)
+
+// A former leader closes its connection, in order to reach another API server.
+var (
+	LeaseReconnecting = message(
+		"Lease {lease}: requests time out, reconnecting to the API server; this also interrupts other requests",
+		"Lease {lease}：请求超时，正在重新连接 API server，其他请求也会因此中断")
+	TryEtcdOrLeaseTimes = message(
+		"check that each API server can reach etcd; if the server is only slow, raise --leader-elect-renew-deadline and --leader-elect-lease-duration",
+		"检查每个 API server 能否连上 etcd；如果只是响应慢，请加大 --leader-elect-renew-deadline 和 --leader-elect-lease-duration")
 )
 
 // A Lease changes hands, or this process gives it up. {why} is the text of a
@@ -106,8 +119,8 @@ var (
 		"no leader was ever seen for the Lease {lease}",
 		"没有发现任何进程持有 Lease {lease} 并工作")
 	TryEarlierLeaseLines = message(
-		"see the lines about the Lease above; hark needs get, create and update on leases",
-		"查看上面关于 Lease 的输出；hark 需要 leases 的 get、create 和 update 权限")
+		"see the lines about the Lease above",
+		"查看上面关于 Lease 的输出")
 	ChangesLost = message(
 		"some changes were not handled, and the next leader may not see them",
 		"有些变化没有处理，下一任 leader 可能看不到它们")

@@ -25,6 +25,8 @@ type leaseLog struct {
 	lastLine string // the last status that was printed
 	working  bool   // whether this process led any Lease in the last status
 	warned   bool   // whether warnOfOtherCommand printed its warning
+
+	reconnects int // Status.Reconnects when warnOfReconnect last printed
 }
 
 // settleTime is how long leaseLog holds back a status that may still change.
@@ -59,6 +61,7 @@ func (c *clusterSource) logLeases(electionCtx context.Context, changed, ended <-
 		status := c.elector.Status()
 		c.updateLeaderless(status)
 		log.record(status)
+		log.warnOfReconnect(status)
 
 		// A single Lease has no other moves that could share its line.
 		isSingle := len(status.Leases) == 1
@@ -85,6 +88,15 @@ func (log *leaseLog) record(status membership.Status) {
 	log.working = slices.ContainsFunc(status.Leases, func(l membership.LeaseStatus) bool {
 		return l.Working
 	})
+}
+
+// warnOfReconnect says so if the elector has begun to close connections, because
+// that also makes other requests fail.
+func (log *leaseLog) warnOfReconnect(status membership.Status) {
+	if c := log.source; status.Reconnects > log.reconnects {
+		log.reconnects = status.Reconnects
+		c.env.Warn(c.env.Say(text.LeaseReconnecting, "lease", c.leaseNames()), text.TryEtcdOrLeaseTimes)
+	}
 }
 
 // printIfChanged prints a status, unless there is nothing to say about it or
@@ -158,16 +170,20 @@ func (c *clusterSource) leaseLine(identity string, l membership.LeaseStatus) str
 func (c *clusterSource) printLeadership(line string, status membership.Status) {
 	for _, l := range status.Leases {
 		if l.Reason != "" {
-			c.env.Warn(line, leaseHint(l.Reason))
+			c.env.Warn(line, leaseHint(l))
 			return
 		}
 	}
 	c.env.Log(text.Printable(cmdutil.OneLine(line)))
 }
 
-// leaseHint says what to do about the Reason of a membership.LeaseStatus.
-func leaseHint(reason string) text.Message {
-	switch reason {
+// leaseHint says what to do about the problem of a Lease.
+func leaseHint(l membership.LeaseStatus) text.Message {
+	if l.LacksNamespace {
+		return text.TryLeaseNamespace
+	}
+
+	switch l.Reason {
 	case membership.ReasonForbidden:
 		return text.TryLeasePermissions
 	case membership.ReasonRequestFailed:
