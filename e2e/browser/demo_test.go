@@ -81,7 +81,7 @@ func TestDemo_answersQuestions(t *testing.T) {
 
 	// Are all informers connected?
 	p.visit("#/informers")
-	p.until("document.querySelectorAll('.informers tbody tr').length === 3 && " +
+	p.until("document.querySelectorAll('.informers tbody tr').length === 4 && " +
 		"document.querySelectorAll('.informers .bad, .informers .warn').length === 0")
 
 	p.visit("#/")

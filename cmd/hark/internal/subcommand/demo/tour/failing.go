@@ -47,9 +47,9 @@ func (p *player) runFailingController(ctx context.Context) error {
 		// A key runs as soon as the ConfigMap that it needs is created or deleted.
 		Watches: []hark.Watch{hark.Reads[corev1.ConfigMap]()},
 
-		// Otherwise the dashboard would show hundreds of runs for the burst, while the
-		// terminal says how few the burst's own worker has needed.
-		Filter: func(_, changed *corev1.ConfigMap) bool { return changed.Name != burstName },
+		// The terminal counts the runs of other workers for these two keys. This
+		// controller's runs on the dashboard would seem to contradict it.
+		FieldSelector: "metadata.name!=" + burstName + ",metadata.name!=" + flakyName,
 	})
 	return manager.Run(ctx)
 }

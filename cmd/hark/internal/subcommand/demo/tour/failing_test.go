@@ -59,27 +59,27 @@ func TestCheckSettings_reactsAtOnceToEachRepairAndBreakage(t *testing.T) {
 			rig.Settle(10 * time.Minute)
 		}
 
-		// The user may also remove the need instead of meeting it.
-		rig.Must(t, p.server.Update(t.Context(), rig.ConfigMap("checkout")))
+		// The user may also point to a ConfigMap that the demo has created.
+		rig.Must(t, p.createConfigMap(t.Context(), burstName, nil))
+		rig.Must(t, p.server.Update(t.Context(), rig.ConfigMap("checkout", needsField, burstName)))
 		wantFailing("invoices")
 	})
 }
 
-// The terminal says how few runs the burst has taken, and the dashboard must not
-// show another figure.
-func TestCheckSettings_doesNotRunForTheChangesOfTheBurst(t *testing.T) {
+// The terminal says how often these keys have run, and the dashboard must not show
+// the figures of another controller for them.
+func TestCheckSettings_leavesOutTheKeysOfTheTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := startFailingController(t)
 		successes := func() uint64 {
 			counts := dashboardStatus(t, p).Controllers[0].Counts
 			return counts.Runs - counts.Failures
 		}
-		rig.Must(t, p.createConfigMap(t.Context(), burstName, nil))
 		before := successes()
 
-		for i := range 100 {
-			rig.Must(t, p.writeChangeNumber(t.Context(), burstName, i))
-			synctest.Wait()
+		for _, name := range []string{burstName, flakyName} {
+			rig.Must(t, p.createConfigMap(t.Context(), name, nil))
+			rig.Must(t, p.writeChangeNumber(t.Context(), name, 1))
 		}
 		rig.WantEqual(t, successes(), before)
 	})

@@ -12,12 +12,15 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// flakyName is the name of the ConfigMap whose work is retried.
+const flakyName = "flaky"
+
 // playRetry plays the third part of the demo. It shows a key whose work needs a
 // ConfigMap that does not exist yet. The work fails twice, then the ConfigMap
 // is created, and the third attempt succeeds.
 func (p *player) playRetry(ctx context.Context, tasks *taskGroup) error {
 	const missing = "flaky-input"
-	key := watch.Key{Namespace: namespace, Name: "flaky"}
+	key := watch.Key{Namespace: namespace, Name: flakyName}
 	p.screen.printTitle(text.DemoRetryTitle,
 		"key", key.String(), "missing", "configmaps/"+missing)
 	ctx, cancel := context.WithCancelCause(ctx)
