@@ -163,7 +163,7 @@ func TestReconnect_leavesAServerThatHasLostEtcd(t *testing.T) {
 				test.options.Name = "x"
 				m := p.startManager(test.options)
 
-				// The second fault shows that each loss of the Lease counts anew.
+				// The second fault shows that the time limit and the warning start over.
 				for i, object := range []string{"first", "second"} {
 					p.loseEtcd(test.fault, test.noticedAfter)
 					rig.Must(t, p.Put(rig.ConfigMap(object)))
