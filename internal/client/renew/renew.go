@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"os"
 	"reflect"
 	"sync"
 	"time"
@@ -28,7 +29,8 @@ const minLoadInterval = time.Second
 //
 // If load returns other credentials for the same server, requests use these
 // from then on, and the failed request is repeated unless it has a body.
-// Requests whose Authorization header is not that of config are left alone.
+// Requests whose Authorization header comes neither from config nor from its
+// token file are left alone.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -36,6 +38,7 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 			load:           load,
 			base:           base,
 			originalHeader: authorizationHeader(original),
+			originalFile:   tokenFile{path: original.BearerTokenFile, read: os.ReadFile},
 			originalTLS:    original.TLSClientConfig,
 			current:        &authenticatedTransport{config: original, transport: base},
 		}
@@ -44,11 +47,13 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 
 // renewingTransport sends requests with the newest credentials. client-go's
 // authentication wraps it, and knows nothing of renewals. So requests keep
-// arriving with the original Authorization header, which send replaces.
+// arriving with the Authorization header of the original config, which send
+// replaces.
 type renewingTransport struct {
 	load           func() (*rest.Config, error)
 	base           http.RoundTripper    // the transport of the original config
 	originalHeader string               // the Authorization header of the original config
+	originalFile   tokenFile            // the token file of the original config
 	originalTLS    rest.TLSClientConfig // the TLS settings of base
 
 	// mu guards the fields below. It is held during load, so that requests that
@@ -69,7 +74,9 @@ type authenticatedTransport struct {
 // RoundTrip implements http.RoundTripper.
 func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	// A request with other credentials is not ours to renew.
-	if r.Header.Get("Authorization") != t.originalHeader {
+	header := r.Header.Get("Authorization")
+	isOurs := header == t.originalHeader || t.originalFile.recognize(header)
+	if !isOurs {
 		return t.base.RoundTrip(r)
 	}
 
