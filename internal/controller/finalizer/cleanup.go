@@ -31,7 +31,7 @@ func (f *Finalizer) finalize(
 
 	// A cleanup is owed if the object has the finalizer, or if a record shows
 	// that it had it before somebody removed it.
-	hasFinalizer := f.isOn(object)
+	hasFinalizer := f.IsOn(object)
 	if !isRecorded && !hasFinalizer {
 		return skip()
 	}
@@ -61,7 +61,7 @@ func (f *Finalizer) finalize(
 			return skip()
 		}
 		object = whole
-		hasFinalizer = f.isOn(whole)
+		hasFinalizer = f.IsOn(whole)
 		if !isRecorded && !hasFinalizer {
 			return skip()
 		}
@@ -143,7 +143,7 @@ func (f *Finalizer) patchUntilRemoved(ctx context.Context, s *source, object *wi
 		if err != nil {
 			return err
 		}
-		if object == nil || !f.isOn(object) {
+		if object == nil || !f.IsOn(object) {
 			// The object is gone, or somebody else has removed the finalizer.
 			return nil
 		}

@@ -45,11 +45,11 @@ func (f *Finalizer) isOwnName(name string) bool {
 	return name == f.options.Name || slices.Contains(f.options.Former, name)
 }
 
-// isOn reports whether an object has the finalizer, under its name or a former
+// IsOn reports whether an object has the finalizer, under its name or a former
 // one. An object whose metadata cannot be decoded counts as lacking it. The
 // error is not lost, because source.patch meets it again when it adds the
 // finalizer.
-func (f *Finalizer) isOn(o *wire.Object) bool {
+func (f *Finalizer) IsOn(o *wire.Object) bool {
 	names, _ := finalizersOf(o)
 	return slices.ContainsFunc(names, f.isOwnName)
 }
@@ -57,7 +57,7 @@ func (f *Finalizer) isOn(o *wire.Object) bool {
 // IsCurrent reports whether an object has the finalizer under its name, and
 // under no former one.
 func (f *Finalizer) IsCurrent(o *wire.Object) bool {
-	names, _ := finalizersOf(o) // see isOn for the error
+	names, _ := finalizersOf(o) // see IsOn for the error
 	own := slices.DeleteFunc(names, func(name string) bool { return !f.isOwnName(name) })
 	return slices.Equal(own, []string{f.options.Name})
 }
@@ -82,7 +82,7 @@ func (f *Finalizer) Needs(e informer.Event) bool {
 		return true
 	case e.New.Deleting():
 		// Only the start of the deletion and a change of our finalizer matter.
-		return !e.Old.Deleting() || f.isOn(e.Old) != f.isOn(e.New)
+		return !e.Old.Deleting() || f.IsOn(e.Old) != f.IsOn(e.New)
 	}
 
 	// The old state counts too: the event of the patch that adds the finalizer is
@@ -104,7 +104,7 @@ func (f *Finalizer) needsPatch(o *wire.Object) bool {
 // belongsOn reports whether a living object should have the finalizer. An
 // object that has it under any name keeps it, whatever Options.Needed says.
 func (f *Finalizer) belongsOn(o *wire.Object) (bool, error) {
-	if f.options.Needed == nil || f.isOn(o) {
+	if f.options.Needed == nil || f.IsOn(o) {
 		return true, nil
 	}
 	return f.options.Needed(o)

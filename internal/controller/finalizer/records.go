@@ -111,7 +111,7 @@ func (f *Finalizer) isUnprotected(k controller.Key) bool {
 	if !isSameObject(rec.object, current) {
 		return true
 	}
-	return current.Deleting() && !f.isOn(current)
+	return current.Deleting() && !f.IsOn(current)
 }
 
 // enqueueUnprotected queues the keys of the unprotected objects. The controller
@@ -148,7 +148,7 @@ func (f *Finalizer) IsDue(k controller.Key) bool {
 
 	rec, known := f.recordOf(k)
 	isDone := known && rec.cleanup == cleanupDone && isSameObject(rec.object, current)
-	return !isDone && f.isOn(current)
+	return !isDone && f.IsOn(current)
 }
 
 // TerminatingKeys returns the sorted keys of the terminating objects that have

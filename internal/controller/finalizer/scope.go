@@ -27,7 +27,7 @@ func (f *Finalizer) PartOpened(p controller.Part) {
 	// cleanup even if it vanishes before its next reconcile. If this process does
 	// not lead the key yet, TermBegins records the object when it does.
 	for k, object := range p.Objects() {
-		if f.core.WorksOn(k) && f.isOn(object) {
+		if f.core.WorksOn(k) && f.IsOn(object) {
 			f.addRecord(k, record{object: object})
 		}
 	}
@@ -52,7 +52,7 @@ func (f *Finalizer) PartLeft(p controller.Part) {
 		switch {
 		case !exists:
 			// The record was dropped meanwhile.
-		case rec.cleanup == cleanupDone && !f.isOn(rec.object):
+		case rec.cleanup == cleanupDone && !f.IsOn(rec.object):
 			// Nothing is left to do for the object.
 		case rec.cleanup != cleanupDone && !rec.unprotectedSince.IsZero():
 			// The object is gone or lacks the finalizer, so only the record knew that

@@ -138,7 +138,7 @@ func (f *Finalizer) mapUnselected(kind *kube.Kind, e informer.Event) ([]controll
 
 	// The object is terminating or gone. That matters only if it has the
 	// finalizer, or had it when it was recorded.
-	concerned := isRecorded || (object != nil && f.isOn(object))
+	concerned := isRecorded || (object != nil && f.IsOn(object))
 
 	// A key whose cleanup has failed for good ("parked") is queued by any change,
 	// because the change may repair what has made the cleanup fail.
@@ -168,7 +168,7 @@ func (f *Finalizer) isReleased(k controller.Key, rec record, e informer.Event) b
 	if isOutdated || selected {
 		return false
 	}
-	return f.isOn(e.Old) && !f.isOn(e.New)
+	return f.IsOn(e.Old) && !f.IsOn(e.New)
 }
 
 // unselectedObject returns the metadata of an object, or nil if it does not

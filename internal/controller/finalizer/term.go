@@ -22,7 +22,7 @@ func (f *Finalizer) TermBegins(_ context.Context, t *controller.Term) {
 		if !t.Has(k) {
 			continue
 		}
-		if object := f.core.Object(k); object != nil && f.isOn(object) {
+		if object := f.core.Object(k); object != nil && f.IsOn(object) {
 			f.setRecord(k, record{object: object})
 		}
 	}

@@ -152,6 +152,7 @@ func New(o Options) *Engine {
 			Former:      o.FormerFinalizers,
 			Reconcile:   e.runChanges,
 			Cleanup:     e.runCleanup,
+			Validate:    e.checkCleanupCanRun,
 			OnPatch:     o.OnPatch,
 			OnReleased:  e.makeCountFinal,
 			OnLeftScope: o.OnFinalizersLeft,

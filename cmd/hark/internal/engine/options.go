@@ -56,6 +56,10 @@ type Options struct {
 	// objects.
 	FormerFinalizers []string
 
+	// CheckKey returns an error if Program refuses every run for a key. Such an
+	// object is parked instead of getting the Finalizer. Nil accepts all keys.
+	CheckKey func(hook.Key) error
+
 	// LaneLabel is the name of a label that divides the objects into lanes, one
 	// for each of its values. A lane is a group of keys in the queue, and all
 	// lanes get equal shares of the workers' time. Queue.Lane decides the lane of

@@ -131,7 +131,8 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	}
 
 	// A reconcile that succeeds without running the program ends as skipped. Any
-	// other outcome means that a request of the finalizer has failed.
+	// other outcome means that a request of the finalizer has failed, or that
+	// checkCleanupCanRun has prevented it.
 	if r.Outcome != workqueue.Skipped {
 		if inst == nil {
 			e.uncount(r.Key)

@@ -167,6 +167,20 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 	return result, err
 }
 
+// checkCleanupCanRun keeps the finalizer off an object whose key the program
+// refuses, because its deletion would never end. The error parks the object, so it
+// is reported even if --on and --when select none of its changes.
+func (e *Engine) checkCleanupCanRun(r *controller.Reconcile) error {
+	// If the object has the finalizer already, the patch only renames it.
+	if e.options.CheckKey == nil || e.finalizer.IsOn(r.Object) {
+		return nil
+	}
+	if err := e.options.CheckKey(requestKey(r.Kind, r.Item)); err != nil {
+		return workqueue.Permanent(err)
+	}
+	return nil
+}
+
 // errCleanupUnfinished fails a cleanup that asks for a later run, for which
 // Options.Once does not wait.
 var errCleanupUnfinished = errors.New(

@@ -3,10 +3,12 @@ package root
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -86,6 +88,85 @@ func TestFinalizer_wakesObjectsOfTheState(t *testing.T) {
 	c.do(c.Delete(t.Context(), c.node()))
 	c.once(state+finalizerFlag, park, cmdutil.ExitError, 1)
 	c.once(state+finalizerFlag, "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
+}
+
+// roleCluster has the Role "plain", and one whose name {name} refuses.
+type roleCluster struct{ *cluster }
+
+const refusedName = "view only"
+
+func newRole(name string, finalizers ...string) *rbacv1.Role {
+	return &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Finalizers: finalizers}}
+}
+
+func newRoleCluster(t *testing.T, finalizers ...string) roleCluster {
+	c := newCluster(t, harktest.Options{})
+	c.do(c.Create(t.Context(), newRole("plain", finalizers...)))
+	c.do(c.Create(t.Context(), newRole(refusedName, finalizers...)))
+	return roleCluster{c}
+}
+
+// once runs hark to its end, with one argument for the program.
+func (c roleCluster) once(flags, argument string, code int) *live {
+	c.t.Helper()
+	words := strings.Fields("roles --once" + finalizerFlag + flags + " --")
+	hark := c.run(append(words, program(c.t, "last-argument"), "--", argument)...)
+	if got := hark.exit(); got != code {
+		c.t.Fatalf("exit %d; want %d\n%s%s", got, code, hark.out, hark.err)
+	}
+	return hark
+}
+
+// wantFinalizers checks a Role. One that is gone has no finalizers.
+func (c roleCluster) wantFinalizers(name string, want ...string) {
+	c.t.Helper()
+	role := newRole(name)
+	_ = c.Get(c.t.Context(), role)
+	if !slices.Equal(role.Finalizers, want) {
+		c.t.Errorf("%q has the finalizers %v; want %v", name, role.Finalizers, want)
+	}
+}
+
+func TestFinalizer_isNotAddedToAnObjectWithARefusedName(t *testing.T) {
+	// With --when, only the cleanup would run the program. The object must be
+	// reported all the same, or its deletion would be missed without a word.
+	for _, flags := range []string{"", "--state=state", "--when=false"} {
+		t.Run(flags, func(t *testing.T) {
+			c := newRoleCluster(t)
+			t.Chdir(t.TempDir())
+
+			// The second process reads the state of the first.
+			for range 2 {
+				hark := c.once(flags, "{name}", cmdutil.ExitError)
+				hark.says(`"view only" is not safe for {name}`)
+				hark.says("1 parked")
+				c.wantFinalizers("plain", "example.com/x")
+				c.wantFinalizers(refusedName)
+			}
+
+			// A command without {name} accepts any name.
+			c.once(flags, "{namespace}", cmdutil.ExitDone)
+			c.wantFinalizers(refusedName, "example.com/x")
+		})
+	}
+}
+
+func TestFinalizer_staysOnAnObjectWithARefusedNameUntilItsCleanup(t *testing.T) {
+	const flags = "--former-finalizer=example.com/former"
+	for _, finalizer := range []string{"example.com/x", "example.com/former"} {
+		t.Run(finalizer, func(t *testing.T) {
+			c := newRoleCluster(t, finalizer)
+			c.once(flags, "{name}", cmdutil.ExitError).says("1 parked")
+			c.wantFinalizers(refusedName, "example.com/x")
+
+			c.do(c.Delete(t.Context(), newRole(refusedName)))
+			c.once(flags, "{name}", cmdutil.ExitError).says("1 parked")
+			c.wantFinalizers(refusedName, "example.com/x")
+
+			c.once(flags, "ok", cmdutil.ExitDone).prints("view only DELETED | ok")
+			c.wantFinalizers(refusedName)
+		})
+	}
 }
 
 func TestFinalizer_ignoresFilters(t *testing.T) {

@@ -141,6 +141,10 @@ func (r *Runner) completeOptions(program engine.Program) {
 	r.Options.Program = program
 	r.Options.Name = strings.ToValidUTF8(filepath.Base(r.Command.Path), "\uFFFD")
 	r.Options.StuckGrace = cmp.Or(r.KillAfter, process.DefaultKillAfter) + endAfterKill
+	r.Options.CheckKey = func(k hook.Key) error {
+		_, err := r.Command.ArgsFor(k)
+		return err
+	}
 
 	r.Options.AfterEnd = r.output.printResult
 	r.Options.OnLoop = r.output.printHotLoop
