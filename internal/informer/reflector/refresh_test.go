@@ -40,6 +40,29 @@ func TestRefresh_returnsAfterAListWithAnUnreadableObject(t *testing.T) {
 	})
 }
 
+// If each call began a new list, frequent calls would never get a complete one.
+func TestRefresh_doesNotInterruptTheListOfAnEarlierCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const listTime = 4 * time.Second
+		list := watchtest.Stream("9", []string{"a@1"})
+		list.Steps[0].Wait = listTime
+		r, _ := startLarge(t, list, list)
+		time.Sleep(time.Minute)
+
+		start := time.Now()
+		wantRefresh := func(after time.Duration) {
+			if err := r.Refresh(t.Context()); err != nil || time.Since(start) != after {
+				t.Errorf("Refresh returned %v after %v; want nil after %v", err, time.Since(start), after)
+			}
+		}
+
+		// The second call needs a list that begins after it, so it waits for both.
+		go wantRefresh(listTime)
+		time.Sleep(listTime / 2)
+		wantRefresh(2 * listTime)
+	})
+}
+
 // startLarge runs a reflector whose first list takes a second, and is too large
 // to be preferred to a proof.
 func startLarge(t *testing.T, answers ...watchtest.Answer) (*Reflector, *watchtest.Source) {
