@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,13 +27,16 @@ import (
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
+	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/logtest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/replicas"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -660,6 +665,31 @@ func TestElector_hintsAtWhyALeaseCannotBeCreated(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestElector_hintsAtTheCredentialsAfterA401(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := rig.New(t)
+		var logged logtest.Buffer
+		elector := must.Get(replicas.New(r.Client, replicas.Options{Namespace: "default", Name: "x"}))
+		manager := r.ManagerWith(hark.ManagerOptions{Replicas: elector, Logger: logged.Logger()})
+		rig.Start(t, hark.New(manager, rig.Idle))
+		rig.Settle(time.Minute)
+
+		// The Lease is lost after 10 s, and the cache is stale after 40 s.
+		r.Inject(harktest.Fault{Code: http.StatusUnauthorized})
+		r.CloseWatches()
+		rig.Settle(time.Minute)
+		for _, want := range []string{
+			`lease cannot be used.*hint="renew the credentials.*restart`,
+			`lease lost.*hint="renew the credentials.*restart`,
+			`stale.*hint=.*may need a restart`,
+		} {
+			if !regexp.MustCompile(want).MatchString(logged.String()) {
+				t.Errorf("no line matches %s:\n%s", want, logged.String())
+			}
+		}
+	})
 }
 
 func TestElector_logsItsOfferOnceWhileRenewalsFail(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
@@ -99,15 +101,13 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 			"reason", s.releaseReason(s.machine.Record()).Message())
 	case stoppedWorking:
 		s.log(slog.LevelWarn, "lease lost, runs are suspended",
-			"holder", status.Holder, "reason", status.Message,
-			"hint", "they resume with the Lease; if this recurs, "+
-				"check the latency of the API server and the CPU limit of the pod")
+			"holder", status.Holder, "reason", status.Message, "hint", lossHint(s.err))
 	case s.err != nil && status.Message != s.loggedFailure:
 		// Compare with the last line and not with the last status, because reads
 		// may succeed between writes that fail.
 		s.loggedFailure = status.Message
 		s.log(slog.LevelWarn, "lease cannot be used, retrying", "reason", status.Message,
-			"hint", failureHint(status))
+			"hint", failureHint(status, s.err))
 	case leadsUnsynced && !s.loggedOffer:
 		s.loggedOffer = true
 		s.log(slog.LevelWarn, "caches are not synced, offering the lease to other replicas",
@@ -117,8 +117,26 @@ func (s *shard) logStatusChange(status membership.LeaseStatus) {
 	}
 }
 
+// credentialsHint says what to do after a 401. A leader on client-go would exit, and
+// read its kubeconfig again at the next start.
+const credentialsHint = "renew the credentials; if that changes the kubeconfig, restart the process too, " +
+	"unless it uses kube.Connect or kube.LoadConfig"
+
+// lossHint says what to do about a lost Lease. err is the last failure of a request
+// for it, or nil.
+func lossHint(err error) string {
+	if apierrors.IsUnauthorized(err) {
+		return credentialsHint
+	}
+	return "they resume with the Lease; if this recurs, " +
+		"check the latency of the API server and the CPU limit of the pod"
+}
+
 // failureHint says what to do about a failed request for a Lease.
-func failureHint(status membership.LeaseStatus) string {
+func failureHint(status membership.LeaseStatus, err error) string {
+	if apierrors.IsUnauthorized(err) {
+		return credentialsHint
+	}
 	if status.LacksNamespace {
 		return "the namespace of the Lease is missing or being deleted; create it, or choose another one"
 	}

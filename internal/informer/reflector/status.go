@@ -52,7 +52,7 @@ func (s Status) StaleHint() string {
 	if s.Reason != nil && s.Reason.Type == watcherr.Expired {
 		return "wait for the relist; with many objects, more CPU makes it faster"
 	}
-	return "fix the reason; no restart is needed"
+	return "fix the reason; the informer keeps retrying, but a change to the kubeconfig may need a restart"
 }
 
 // Counts are totals since Run began.
