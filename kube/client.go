@@ -71,6 +71,10 @@ func Connect(o Options) (*Client, error) {
 // show their writes immediately. A controller logs a warning if its Reconcile
 // writes with a client that was made from cfg.
 //
+// New does not reload a kubeconfig. If a token or certificate that is embedded in
+// it expires, the program needs a restart. To avoid that, use Connect, or get cfg
+// from LoadConfig.
+//
 // The Client uses the configuration's transport, authentication, proxies, user
 // agent and rate limit. The default user agent is client-go's, which begins
 // with the program's name. The configuration's Timeout limits only the time
@@ -124,6 +128,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 		Scheme:          cmp.Or(o.Scheme, scheme.Scheme),
 		Writes:          hub,
 		Restores:        new(restore.Notifier),
+		InUse:           new(connection.InUse),
 	}
 	return &Client{
 		handle:    opaque.Wrap(shared),

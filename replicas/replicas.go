@@ -80,10 +80,15 @@ var ErrHandedOver = election.ErrHandedOver
 // come and go at any time. It is safe for concurrent use.
 //
 // A process that cannot renew a Lease stops reconciling before another one may
-// start. It does not exit, and resumes when it has the Lease again. For four
-// times LeaseDuration after losing its last Lease, it closes each connection on
-// which a request for that Lease times out, in order to reach another API server.
-// That interrupts the other requests on the connection.
+// start. It does not exit, and resumes when it has the Lease again.
+//
+// If it has lost its last Lease and the requests for it time out, it tries to reach
+// another API server. It waits for one LeaseDuration, so that a standby can take
+// over. For three more, it closes each connection on which such a request times
+// out. When the server answers quickly again, it also closes the other connections
+// of its client's lists and watches, once. Closing a connection interrupts all
+// requests on it. For the limits, and for how to exit instead, see
+// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 type Elector struct{ handle }
 
 // handle lets a hark.Manager reach the implementation of an Elector, without

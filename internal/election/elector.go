@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/bits"
 	"sync"
-	"time"
 
 	"github.com/gocampus/hark/internal/election/lease"
 	"github.com/gocampus/hark/internal/election/membership"
@@ -42,12 +41,8 @@ type Elector struct {
 	// while no election runs, and lines are then dropped.
 	logs chan slog.Record
 
-	// reconnectedAt is when a connection was last closed: see reconnect.go. It is
-	// cleared when a term begins.
-	reconnectedAt time.Time
-
-	// reconnects is Status.Reconnects.
-	reconnects int
+	// reconnect is the progress in leaving a faulty API server: see reconnect.go.
+	reconnect reconnectState
 
 	// election is the current or the last period in which Run was active. It is
 	// nil before the first Run.

@@ -2,31 +2,63 @@ package election
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http/httptrace"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/gocampus/hark/internal/client/neterr"
+	"github.com/gocampus/hark/internal/support/opaque"
 )
 
 // This file lets a leader leave an API server that has lost etcd. Such a server
 // still answers pings, so neither HTTP/2 nor a load balancer ends its
-// connections. A leader on client-go exits when it loses its Lease, and so gets a
-// new connection to a healthy server. Hark does not exit, so it closes the
-// connection instead.
+// connections. A leader on client-go exits when it loses its Lease, and so gets
+// new connections to a healthy server. Hark does not exit. If the requests for
+// the lost Lease time out, it takes three steps instead:
 //
-// That also cuts all other requests on the connection. So it happens only in a
-// process that would have exited on client-go.
+//  1. It waits, so that a standby on a healthy server takes the Lease first. That
+//     is the better leader, because this process may have other clients whose
+//     connections it cannot close.
+//  2. It reconnects, by closing each connection on which such a request times out.
+//  3. Once it has found a healthy server, it moves its lists and watches, by
+//     closing their connections. After a GOAWAY, these are older than the
+//     connection of the Lease, so step 2 does not reach them.
+//
+// Closing a connection cuts all requests on it. So it happens only in a process
+// that would have exited on client-go.
 
-// reconnectDurations is for how many Lease durations a process closes connections
-// after it has lost its Lease. One attempt is not enough, because the load balancer
-// may not have noticed the fault yet. But without a limit, no slow request could
-// ever finish on a server that stays slow.
-const reconnectDurations = 4
+// These times count in Lease durations, from the loss of the Lease.
+const (
+	// reconnectFrom is the end of the wait.
+	reconnectFrom = 1
+
+	// reconnectUntil is the end of the reconnecting. One attempt is not enough,
+	// because the load balancer may not have noticed the fault yet. But without a
+	// limit, no slow request could ever finish on a server that stays slow.
+	reconnectUntil = 4
+)
+
+// reconnectState is shared by all shards, as the connections are. Elector.mu
+// guards it.
+type reconnectState struct {
+	// mustMoveWatches is set by each timeout for a lost Lease, and cleared by step 3.
+	mustMoveWatches bool
+
+	// closedAt is when step 2 or 3 last began to close connections, or zero.
+	closedAt time.Time
+
+	// isReported is set once step 2 is in the log, and cleared when a term begins.
+	isReported bool
+
+	reconnects int // see Status.Reconnects
+	watchMoves int // see Status.WatchMoves
+}
 
 // traceConnection returns a context for one request. used then holds the
 // connection of that request, or nil if it has not got one.
@@ -43,25 +75,50 @@ func traceConnection(ctx context.Context) (traced context.Context, used *atomic.
 // request. With a long RenewDeadline, the server is the first to do so.
 func isTimeout(err error) bool { return neterr.IsTimeout(err) || apierrors.IsTimeout(err) }
 
-// reconnectIfLost closes the connection on which a request for the Lease has timed
-// out, if this process has just lost its last Lease. The caller does not hold mu.
-func (s *shard) reconnectIfLost(conn net.Conn) {
+// reconnectIfDue takes steps 1 and 2, after a request for the Lease has timed out
+// on conn. The caller does not hold mu.
+func (s *shard) reconnectIfDue(conn net.Conn) {
 	s.mu.Lock()
-	now := time.Now()
-	isLost := s.hasJustLostLastLease(now)
-	if isLost {
-		s.recordReconnect(now)
-	}
+	isDue := s.recordTimeout(time.Now())
 	s.mu.Unlock()
 
 	// Closing a TLS connection can block for seconds, so the lock is not held.
-	if isLost {
+	if isDue {
 		_ = conn.Close() // another request may have closed it already
 	}
 }
 
+// recordTimeout notes a timeout, and returns true if the caller must close its
+// connection. The caller holds mu.
+func (s *shard) recordTimeout(now time.Time) (mustClose bool) {
+	if !s.hasJustLostLastLease(now) {
+		return false
+	}
+
+	// Step 3 is needed even if step 2 never comes. During the wait, a GOAWAY may
+	// take the requests for the Lease to a healthy server, and leave the watches.
+	s.reconnect.mustMoveWatches = true
+	if now.Sub(s.machine.HoldsUntil()) < reconnectFrom*s.times.Duration {
+		return false
+	}
+
+	s.reconnect.closedAt = now
+	if !s.reconnect.isReported {
+		s.reconnect.isReported = true
+		s.reconnect.reconnects++
+		s.notifyStatusChanged()
+		s.log(slog.LevelWarn, "lease requests time out, reconnecting to the API server",
+			"limit", (reconnectUntil-reconnectFrom)*s.times.Duration, "hint", reconnectHint)
+	}
+	return true
+}
+
+const reconnectHint = "this also interrupts other requests; check that each API server can " +
+	"reach etcd, or raise RenewDeadline and LeaseDuration if the server is only slow"
+
 // hasJustLostLastLease reports whether this process has recently failed to renew
-// the Lease, and holds no other. The caller holds mu.
+// the Lease, and holds no other. Steps 1 and 2 last as long as that is true. The
+// caller holds mu.
 func (s *shard) hasJustLostLastLease(now time.Time) bool {
 	for _, other := range s.shards {
 		if other.machine.HoldsLease(now) {
@@ -70,30 +127,72 @@ func (s *shard) hasJustLostLastLease(now time.Time) bool {
 	}
 
 	// A process that has seen another holder is an ordinary standby.
-	isRecent := now.Sub(s.machine.HoldsUntil()) < reconnectDurations*s.times.Duration
+	isRecent := now.Sub(s.machine.HoldsUntil()) < reconnectUntil*s.times.Duration
 	return s.machine.IsRecordedHolder() && isRecent
 }
 
-// recordReconnect notes that a connection is being closed. It reports that once
-// for each interruption of the work. The caller holds mu.
-func (s *shard) recordReconnect(now time.Time) {
-	isReported := !s.reconnectedAt.IsZero()
-	s.reconnectedAt = now
-	if isReported {
+// moveWatchesIfDue takes step 3, after a request for the Lease has succeeded on
+// conn. The informers resume their watches as after any lost connection. The
+// caller does not hold mu.
+func (s *shard) moveWatchesIfDue(conn net.Conn, latency time.Duration) {
+	// A slow answer is no sign of a better server, and a list would take long to
+	// start again there.
+	if latency >= s.times.Retry {
 		return
 	}
 
-	s.reconnects++
+	s.mu.Lock()
+	others := s.recordQuickAnswer(time.Now(), conn)
+	s.mu.Unlock()
+
+	// A watch may not have noticed yet that step 2 has closed its connection. That
+	// is no move to report.
+	hasMoved := false
+	for _, other := range others {
+		if err := other.Close(); !errors.Is(err, net.ErrClosed) {
+			hasMoved = true
+		}
+	}
+	if hasMoved {
+		s.reportMovedWatches()
+	}
+}
+
+// recordQuickAnswer notes that a connection is healthy, and returns the others
+// that the caller must close. The caller holds mu.
+func (s *shard) recordQuickAnswer(now time.Time, healthy net.Conn) (mustClose []net.Conn) {
+	if !s.reconnect.mustMoveWatches {
+		return nil
+	}
+
+	// Wait until step 2 is over for all shards. Otherwise, if only some requests
+	// time out, each of them would lead to another move, and no list could finish.
+	mayReconnect := func(other *shard) bool { return other.hasJustLostLastLease(now) }
+	if slices.ContainsFunc(s.shards, mayReconnect) {
+		return nil
+	}
+
+	s.reconnect.mustMoveWatches = false
+	s.reconnect.closedAt = now
+	return opaque.Unwrap(s.leases.client).InUse.Except(healthy)
+}
+
+// reportMovedWatches puts step 3 into the status and the log. The caller does not
+// hold mu.
+func (s *shard) reportMovedWatches() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.reconnect.watchMoves++
 	s.notifyStatusChanged()
-	s.log(slog.LevelWarn, "lease requests time out, reconnecting to the API server",
-		"limit", reconnectDurations*s.times.Duration,
-		"hint", "this also interrupts other requests; check that each API server can reach etcd, "+
-			"or raise RenewDeadline and LeaseDuration if the server is only slow")
+	s.log(slog.LevelWarn,
+		"lease requests succeed again, moving lists and watches off their old connections",
+		"hint", reconnectHint)
 }
 
 // mayBeCutByReconnect reports whether a request may have failed only because this
 // process has just closed its connection. It goes by the time, because HTTP/2
 // has no particular error for that. The caller holds mu.
 func (s *shard) mayBeCutByReconnect(err error) bool {
-	return !isTimeout(err) && time.Since(s.reconnectedAt) < s.times.Retry
+	return !isTimeout(err) && time.Since(s.reconnect.closedAt) < s.times.Retry
 }

@@ -3,11 +3,9 @@ package election_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,92 +16,81 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
 	"github.com/gocampus/hark/internal/testing/logtest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
 
-// balancedProcess is a process that reaches the server through a load balancer.
-// It uses HTTP/2, so its requests share a connection that outlasts their timeouts.
+// These are the default times of a Lease. Counted from the last renewal before a
+// fault, they lead to this sequence:
+//
+//	 2 s  The next renewal gets no answer. Another request follows every 2 s.
+//	10 s  The Lease is lost.
+//	12 s  The first request times out.
+//	15 s  A standby may take the Lease.
+//	25 s  The former leader's wait ends. The next timeout closes its connection.
+//	70 s  The reconnecting ends.
+const (
+	leaseDuration = 15 * time.Second
+	renewDeadline = 10 * time.Second
+	retryPeriod   = 2 * time.Second
+
+	firstTimeout     = retryPeriod + renewDeadline
+	waitEnds         = renewDeadline + leaseDuration
+	reconnectingEnds = renewDeadline + 4*leaseDuration
+
+	// resumeTime is what a process needs on a healthy server to retry its watches
+	// and catch up.
+	resumeTime = 3 * time.Second
+
+	// recoveryTime adds a retry period for the next timeout, and another one for
+	// the request after it.
+	recoveryTime = 2*retryPeriod + resumeTime
+
+	// longAfter is when all that a fault could cause has happened. A test that
+	// expects nothing to be closed must not end during the wait.
+	longAfter = 2 * reconnectingEnds
+)
+
+// balancedProcess is a process that reaches the server through a balancer.
 type balancedProcess struct {
 	rig.Rig
+	*balancer
 	t   *testing.T
 	log logtest.Buffer
-
-	mu     sync.Mutex
-	onDial func() // may be nil
-	closed int    // the connections that the process has closed
 }
 
-// countedConn counts itself in balancedProcess.closed.
-type countedConn struct {
-	net.Conn
-	count func()
-}
+func newBalancedProcess(t *testing.T) *balancedProcess { return newProcessOn(t, rig.New(t)) }
 
-func (c countedConn) Close() error {
-	c.count()
-	return c.Conn.Close()
-}
-
-func newBalancedProcess(t *testing.T) *balancedProcess {
-	p := &balancedProcess{Rig: rig.New(t), t: t}
-	config := p.Config()
-
-	transport := &http.Transport{Protocols: new(http.Protocols), MaxConnsPerHost: 1}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	transport.DialContext = p.dial
-	config.Transport = transport
-
-	p.Client = rig.Connect(t, config)
+// newProcessOn returns a process with its own connections to the server of r.
+func newProcessOn(t *testing.T, r rig.Rig) *balancedProcess {
+	p := &balancedProcess{Rig: r, balancer: newBalancer(t, r.Config()), t: t}
+	p.Client = rig.Connect(t, p.config())
 	return p
 }
 
-func (p *balancedProcess) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	p.mu.Lock()
-	if p.onDial != nil {
-		p.onDial()
-	}
-	p.mu.Unlock()
-
-	conn, err := p.Config().Dial(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	return countedConn{Conn: conn, count: sync.OnceFunc(func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.closed++
-	})}, nil
+// reconnects counts the connections that a process has closed, and its two kinds
+// of warnings about that.
+type reconnects struct {
+	Closed, LoggedReconnects, LoggedMoves int
 }
 
-func (p *balancedProcess) closedConnections() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.closed
-}
-
-func (p *balancedProcess) loggedReconnects() int {
-	return strings.Count(p.log.String(), "reconnecting to the API server")
-}
-
-// loseEtcd stops the events of all watches, and applies a fault to all requests.
-// The balancer needs some time to notice that. The first connection that is made
-// afterwards reaches a healthy server.
-func (p *balancedProcess) loseEtcd(fault harktest.Fault, noticedAfter time.Duration) {
-	began := time.Now()
-	healRequests := p.Inject(fault)
-	healWatches := p.Inject(harktest.Fault{EventDelay: time.Hour})
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.onDial = func() {
-		if time.Since(began) >= noticedAfter {
-			healRequests()
-			healWatches()
-		}
+func (p *balancedProcess) reconnects() reconnects {
+	return reconnects{
+		Closed:           p.closedConnections(),
+		LoggedReconnects: strings.Count(p.log.String(), "reconnecting to the API server"),
+		LoggedMoves:      strings.Count(p.log.String(), "moving lists and watches"),
 	}
+}
+
+// leaveWatchesBehind sends a GOAWAY, and waits for the next renewal. The watches
+// then have an older connection than the requests for the Lease.
+func (p *balancedProcess) leaveWatchesBehind() {
+	p.goAway()
+	rig.Settle(retryPeriod)
 }
 
 // runningManager records the ConfigMaps that the two controllers of a Manager
@@ -111,9 +98,15 @@ func (p *balancedProcess) loseEtcd(fault harktest.Fault, noticedAfter time.Durat
 type runningManager struct {
 	*hark.Manager
 	asLeader, inEveryReplica rig.Lines
+	stop                     func() error
 }
 
-// startManager runs a Manager, and gives it half a minute to become the leader.
+func succeed(context.Context, *hark.Cache, hark.Key) error { return nil }
+
+// startTime is enough for a new process to get its share of the Leases.
+const startTime = 2 * leaseDuration
+
+// startManager runs a Manager, and lets startTime pass.
 func (p *balancedProcess) startManager(o replicas.Options) *runningManager {
 	o.Namespace = "default"
 	elector := must.Get(replicas.New(p.Client, o))
@@ -121,75 +114,287 @@ func (p *balancedProcess) startManager(o replicas.Options) *runningManager {
 		Manager: p.ManagerWith(hark.ManagerOptions{Replicas: elector, Logger: p.log.Logger()}),
 	}
 
-	succeed := func(context.Context, *hark.Cache, hark.Key) error { return nil }
 	hark.New(m.Manager, rig.Calling(&m.asLeader, succeed))
 	everywhere := rig.Calling(&m.inEveryReplica, succeed)
 	everywhere.Name = "everywhere"
 	everywhere.EveryReplica = true
 	hark.New(m.Manager, everywhere)
 
-	rig.Start(p.t, m)
-	rig.Settle(30 * time.Second)
+	m.stop = rig.Start(p.t, m)
+	rig.Settle(startTime)
 	return m
 }
 
+// withAndWithoutShards runs a test in virtual time, for one Lease and for several.
+func withAndWithoutShards(t *testing.T, test func(*testing.T, replicas.Options)) {
+	for _, shards := range []int{1, 4} {
+		t.Run(fmt.Sprint("shards=", shards), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, replicas.Options{Name: "x", Shards: shards}) })
+		})
+	}
+}
+
+// wantReconciled checks that both controllers have just reconciled an object.
+func (m *runningManager) wantReconciled(t *testing.T, name string) {
+	t.Helper()
+	m.asLeader.WantLast(t, name)
+	m.inEveryReplica.WantLast(t, name)
+}
+
+// The watches share the connection of the Lease here, so none is left to move.
 func TestReconnect_leavesAServerThatHasLostEtcd(t *testing.T) {
-	silence := harktest.Fault{Silent: true}
+	withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
+		p := newBalancedProcess(t)
+		m := p.startManager(options)
+
+		// The second fault shows that the wait, the limit and the warning start over.
+		for i, object := range []string{"first", "second"} {
+			p.loseEtcd(0)
+			rig.Must(t, p.Put(rig.ConfigMap(object)))
+
+			// The last renewal was up to a retry period before the fault.
+			rig.Settle(waitEnds - retryPeriod)
+			rig.WantEqual(t, p.reconnects(), reconnects{Closed: i, LoggedReconnects: i})
+
+			rig.Settle(retryPeriod + recoveryTime)
+			m.wantReconciled(t, object)
+
+			rig.Settle(longAfter)
+			rig.WantEqual(t, p.reconnects(), reconnects{Closed: i + 1, LoggedReconnects: i + 1})
+		}
+	})
+}
+
+func TestReconnect_letsAHealthyStandbyGoFirst(t *testing.T) {
+	withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
+		p := newBalancedProcess(t)
+		former := p.startManager(options)
+		healthy := newProcessOn(t, p.Rig)
+		standby := healthy.startManager(options)
+		p.leaveWatchesBehind()
+
+		const objects = 40 // enough for each shard to have some
+		p.loseEtcd(0)
+		rig.CreateMany(t, p.Rig, "default", "a", objects)
+		rig.Settle(leaseDuration + retryPeriod + resumeTime)
+		rig.WantEqual(t, len(standby.asLeader.All()), objects)
+		rig.WantEqual(t, len(former.asLeader.All()), 0)
+
+		// The former leader must be able to take over again.
+		rig.Settle(recoveryTime + renewDeadline)
+		rig.Must(t, standby.stop())
+		rig.Settle(recoveryTime)
+		rig.Must(t, p.Put(rig.ConfigMap("b")))
+		synctest.Wait()
+		former.wantReconciled(t, "b")
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 2, LoggedReconnects: 1, LoggedMoves: 1})
+	})
+}
+
+func TestReconnect_movesWatchesFromAnOlderConnection(t *testing.T) {
+	withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
+		p := newBalancedProcess(t)
+		m := p.startManager(options)
+		p.leaveWatchesBehind()
+
+		for faults := 1; faults <= 2; faults++ {
+			object := fmt.Sprint("a", faults)
+			p.loseEtcd(0)
+			rig.Must(t, p.Put(rig.ConfigMap(object)))
+			rig.Settle(waitEnds + recoveryTime)
+			m.wantReconciled(t, object)
+
+			// The watches move once for each fault, so now they may stay behind.
+			p.leaveWatchesBehind()
+			rig.Settle(leaseDuration)
+			want := reconnects{Closed: 2 * faults, LoggedReconnects: faults, LoggedMoves: faults}
+			rig.WantEqual(t, p.reconnects(), want)
+		}
+	})
+}
+
+// The GOAWAY lets the Lease come back before any connection has been closed.
+func TestReconnect_movesWatchesAfterAGoAwayDuringTheWait(t *testing.T) {
+	withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
+		p := newBalancedProcess(t)
+		m := p.startManager(options)
+
+		p.loseEtcd(0)
+		rig.Must(t, p.Put(rig.ConfigMap("a")))
+		rig.Settle(firstTimeout + retryPeriod)
+		p.goAway()
+		rig.Settle(retryPeriod + resumeTime)
+		m.wantReconciled(t, "a")
+
+		rig.Settle(longAfter)
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 1, LoggedMoves: 1})
+	})
+}
+
+// A watch notices the end of its connection only when it is read.
+func TestReconnect_logsNoMoveForAConnectionThatIsClosedAlready(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		p.startManager(replicas.Options{Name: "x"})
+
+		pods := listwatch.New(p.Client, must.Get(p.Client.Resolve(t.Context(), "pods")), listwatch.Options{})
+		unread := must.Get(pods.Watch(t.Context(), protocol.WatchOptions{}))
+		defer unread.Close()
+
+		p.loseEtcd(0)
+		rig.Settle(longAfter)
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 1, LoggedReconnects: 1})
+	})
+}
+
+// A list that waits for its response has a connection too.
+func TestReconnect_movesUnansweredListsFromEveryConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		m := p.startManager(replicas.Options{Name: "x"})
+		p.leaveWatchesBehind()
+
+		p.loseEtcd(0)
+		rig.Must(t, p.Put(rig.ConfigMap("a")))
+		listed := p.startAnotherList()
+		rig.Settle(firstTimeout)
+		p.goAway()
+
+		rig.Settle(retryPeriod + resumeTime)
+		m.wantReconciled(t, "a")
+		listed.WantLast(t, "a")
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 2, LoggedMoves: 1})
+	})
+}
+
+// startAnotherList starts a controller with its own informer and no election. It
+// returns the names that the controller reconciles once its list is complete.
+func (p *balancedProcess) startAnotherList() *rig.Lines {
+	listed := new(rig.Lines)
+	rig.Start(p.t, hark.New(p.Manager(), rig.Calling(listed, succeed)))
+	synctest.Wait()
+	return listed
+}
+
+func TestReconnect_triesAgainUntilTheBalancerNoticesTheFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		m := p.startManager(replicas.Options{Name: "x"})
+		p.leaveWatchesBehind()
+
+		// Each attempt takes until a request times out, so only the third comes
+		// late enough. The fourth connection to be closed is that of the watches.
+		const noticedAfter = waitEnds + 2*renewDeadline
+		p.loseEtcd(noticedAfter)
+		rig.Must(t, p.Put(rig.ConfigMap("a")))
+		rig.Settle(noticedAfter + renewDeadline + recoveryTime)
+		m.wantReconciled(t, "a")
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 4, LoggedReconnects: 1, LoggedMoves: 1})
+	})
+}
+
+// With OpenShift's times, serverTimeout ends a request before RenewDeadline does.
+func TestReconnect_followsLongLeaseTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := replicas.Options{
+			Name:          "x",
+			LeaseDuration: 137 * time.Second,
+			RenewDeadline: 107 * time.Second,
+			RetryPeriod:   26 * time.Second,
+		}
+		p := newBalancedProcess(t)
+		m := p.startManager(o)
+
+		p.loseEtcd(0)
+		rig.Must(t, p.Put(rig.ConfigMap("a")))
+		rig.Settle(o.RenewDeadline + o.LeaseDuration - o.RetryPeriod)
+		rig.WantEqual(t, p.reconnects(), reconnects{})
+
+		// The rest of the wait, the next timeout and the request after it each take
+		// up to a retry period.
+		rig.Settle(3*o.RetryPeriod + resumeTime)
+		m.wantReconciled(t, "a")
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 1, LoggedReconnects: 1})
+	})
+}
+
+// All servers are slow here, so a list gains nothing by starting again.
+func TestReconnect_cutsALongListOnAnotherConnectionAtMostOnce(t *testing.T) {
+	const tooSlow = renewDeadline + time.Second
 	for name, test := range map[string]struct {
-		options                  replicas.Options
-		fault                    harktest.Fault
-		noticedAfter, worksAfter time.Duration
-		closed                   int
+		reads, writes time.Duration // how long the requests for the Lease take
+		list          time.Duration
+		cuts          int
 	}{
-		"one Lease": {fault: silence, worksAfter: 17 * time.Second, closed: 1},
-		"shards": {
-			options: replicas.Options{Shards: 8},
-			fault:   silence, worksAfter: 17 * time.Second, closed: 1,
-		},
-		"slow balancer": {
-			fault: silence, noticedAfter: 40 * time.Second, worksAfter: time.Minute, closed: 4,
-		},
-		"the server's timeout comes before RenewDeadline": {
-			options: replicas.Options{
-				LeaseDuration: 137 * time.Second, RenewDeadline: 107 * time.Second, RetryPeriod: 26 * time.Second,
-			},
-			fault:      harktest.Fault{Delay: time.Minute, Code: http.StatusGatewayTimeout},
-			worksAfter: 3 * time.Minute, closed: 1,
-		},
+		"all requests time out": {reads: tooSlow, writes: tooSlow, list: reconnectingEnds + renewDeadline},
+		"reads succeed slowly":  {reads: 2 * retryPeriod, writes: tooSlow, list: reconnectingEnds + renewDeadline},
+
+		// Reads are quick in these cases, so the end of the reconnecting decides.
+		"the list ends first":         {writes: tooSlow, list: reconnectingEnds - renewDeadline},
+		"the reconnecting ends first": {writes: tooSlow, list: reconnectingEnds + renewDeadline, cuts: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
 				p := newBalancedProcess(t)
-				test.options.Name = "x"
-				m := p.startManager(test.options)
+				p.startManager(options)
+				rig.Must(t, p.Put(rig.ConfigMap("a")))
 
-				// The second fault shows that the time limit and the warning start over.
-				for i, object := range []string{"first", "second"} {
-					p.loseEtcd(test.fault, test.noticedAfter)
-					rig.Must(t, p.Put(rig.ConfigMap(object)))
-					rig.Settle(test.worksAfter)
-					m.asLeader.WantLast(t, object)
-					m.inEveryReplica.WantLast(t, object)
+				p.Inject(harktest.Fault{Resource: "configmaps", Delay: test.list})
+				listed := p.startAnotherList()
+				p.leaveWatchesBehind()
+				p.Inject(harktest.Fault{Resource: "leases", Verb: "get", Delay: test.reads})
+				p.Inject(harktest.Fault{Resource: "leases", Verb: "update", Delay: test.writes})
+				rig.Settle(test.list)
 
-					rig.Settle(2 * time.Minute)
-					rig.WantEqual(t, p.closedConnections(), (i+1)*test.closed)
-					rig.WantEqual(t, p.loggedReconnects(), i+1)
+				// After a cut, the new list is left behind too, and must be spared.
+				for range test.cuts {
+					listed.Want(t, "")
+					p.leaveWatchesBehind()
+					rig.Settle(test.list)
 				}
+				listed.Want(t, "a")
+				rig.WantEqual(t, p.reconnects().LoggedReconnects, 1)
+				rig.WantEqual(t, p.reconnects().LoggedMoves, test.cuts)
 			})
 		})
 	}
 }
 
-func TestReconnect_sparesTheSlowFirstListOfAStandby(t *testing.T) {
+// The process has lost both shards. Quick answers for the one that has a new
+// leader do not end the reconnecting for the other.
+func TestReconnect_movesNoWatchWhileAnotherShardReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newBalancedProcess(t)
+		p.startManager(replicas.Options{Name: "x", Shards: 2})
+		p.leaveWatchesBehind()
+
+		p.Inject(harktest.Fault{Resource: "leases", Name: "x-1", Silent: true})
+		taken := leaseOfAnotherReplica()
+		taken.Annotations = map[string]string{"hark.gocampus.github.io/shards": "2"}
+		rig.Must(t, p.Put(taken))
+		rig.Settle(reconnectingEnds - renewDeadline)
+		rig.WantEqual(t, p.reconnects().LoggedMoves, 0)
+
+		rig.Settle(2 * renewDeadline)
+		rig.WantEqual(t, p.reconnects().LoggedMoves, 1)
+	})
+}
+
+func TestReconnect_sparesTheSlowFirstListOfAStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The list takes as long as a former leader would close connections.
+		p := newBalancedProcess(t)
 		rig.Must(t, p.Put(rig.ConfigMap("a"), leaseOfAnotherReplica()))
-		p.Inject(harktest.Fault{Resource: "configmaps", Delay: 50 * time.Second})
-		p.Inject(harktest.Fault{Resource: "leases", Verb: "get", Silent: true})
+		p.Inject(harktest.Fault{Resource: "configmaps", Delay: reconnectingEnds})
+		heal := p.Inject(harktest.Fault{Resource: "leases", Verb: "get", Silent: true})
 
 		m := p.startManager(replicas.Options{Name: "x"})
-		rig.Settle(21 * time.Second)
+		rig.Settle(reconnectingEnds - startTime)
 		m.inEveryReplica.WantLast(t, "a")
+
+		p.leaveWatchesBehind()
+		heal()
+		rig.Settle(recoveryTime)
 		p.wantTimeoutsWithoutReconnect()
 	})
 }
@@ -207,8 +412,7 @@ func (p *balancedProcess) wantTimeoutsWithoutReconnect() {
 	if !strings.Contains(p.log.String(), context.DeadlineExceeded.Error()) {
 		p.t.Errorf("no request has timed out:\n%s", p.log.String())
 	}
-	rig.WantEqual(p.t, p.closedConnections(), 0)
-	rig.WantEqual(p.t, p.loggedReconnects(), 0)
+	rig.WantEqual(p.t, p.reconnects(), reconnects{})
 }
 
 // The watch that reports the new leader shows that the server still has etcd.
@@ -218,9 +422,9 @@ func TestReconnect_sparesAFormerLeaderThatHasSeenItsSuccessor(t *testing.T) {
 		p.startManager(replicas.Options{Name: "x"})
 
 		p.Inject(harktest.Fault{Resource: "leases", Silent: true})
-		rig.Settle(11 * time.Second)
+		rig.Settle(leaseDuration)
 		rig.Must(t, p.Put(leaseOfAnotherReplica()))
-		rig.Settle(2 * time.Minute)
+		rig.Settle(longAfter)
 		p.wantTimeoutsWithoutReconnect()
 	})
 }
@@ -230,9 +434,10 @@ func TestReconnect_sparesAProcessThatHoldsAnotherShard(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newBalancedProcess(t)
 			p.startManager(replicas.Options{Name: "x", Shards: 2})
+			p.leaveWatchesBehind()
 
 			p.Inject(harktest.Fault{Resource: "leases", Name: lost, Silent: true})
-			rig.Settle(2 * time.Minute)
+			rig.Settle(longAfter)
 			p.wantTimeoutsWithoutReconnect()
 		})
 	}
@@ -241,7 +446,7 @@ func TestReconnect_sparesAProcessThatHoldsAnotherShard(t *testing.T) {
 func TestReconnect_needsBothATimeoutAndALostLease(t *testing.T) {
 	for name, fault := range map[string]harktest.Fault{
 		"one renewal times out": {Verb: "update", Silent: true, Times: 1},
-		"renewals are late":     {Delay: 8 * time.Second},
+		"renewals are late":     {Delay: renewDeadline - retryPeriod},
 		"forbidden":             {Code: http.StatusForbidden},
 		"overloaded":            {Code: http.StatusTooManyRequests},
 		"a webhook fails":       {Code: http.StatusInternalServerError},
@@ -250,11 +455,15 @@ func TestReconnect_needsBothATimeoutAndALostLease(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				p := newBalancedProcess(t)
 				p.startManager(replicas.Options{Name: "x"})
+				p.leaveWatchesBehind()
 
-				p.Inject(fault)
-				rig.Settle(2 * time.Minute)
+				// The watches could move only when requests succeed again.
+				heal := p.Inject(fault)
+				rig.Settle(reconnectingEnds)
+				heal()
+				rig.Settle(renewDeadline + recoveryTime)
 				rig.WantEqual(t, p.FaultsMet() > 0, true)
-				rig.WantEqual(t, p.closedConnections(), 0)
+				rig.WantEqual(t, p.reconnects(), reconnects{})
 			})
 		})
 	}
@@ -265,23 +474,23 @@ func TestReconnect_endsIfTheServerStaysSlow(t *testing.T) {
 		p := newBalancedProcess(t)
 		m := p.startManager(replicas.Options{Name: "x"})
 
-		// The Lease is lost after 10 s, and four Lease durations are 60 s.
-		const latency = 15 * time.Second
+		const latency = renewDeadline + 5*time.Second
 		heal := p.Inject(harktest.Fault{Delay: latency})
-		rig.Settle(70 * time.Second)
+		rig.Settle(reconnectingEnds)
+
+		// The 45 s after the wait have room for an attempt every 10 to 12 s.
 		closed := p.closedConnections()
-		if closed < 2 || closed > 6 {
-			t.Errorf("%d connections were closed; want one for each RenewDeadline", closed)
+		if closed < 4 || closed > 5 {
+			t.Errorf("%d connections were closed; want 4 or 5", closed)
 		}
 
-		// From now on, slow requests can finish.
+		// From now on, slow requests can finish. The informer needs up to three.
 		rig.Must(t, p.Put(rig.ConfigMap("a")))
 		rig.Settle(3 * latency)
 		m.inEveryReplica.WantLast(t, "a")
 
 		rig.Settle(10 * time.Minute)
-		rig.WantEqual(t, p.closedConnections(), closed)
-		rig.WantEqual(t, p.loggedReconnects(), 1)
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: closed, LoggedReconnects: 1})
 
 		heal()
 		rig.Settle(latency)
@@ -295,23 +504,45 @@ func TestReconnect_reportsTheTimeoutsAndNotTheRequestsThatItCuts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newBalancedProcess(t)
 		p.startManager(replicas.Options{Name: "x"})
-		p.loseEtcd(harktest.Fault{Silent: true}, time.Hour)
-		rig.Settle(2 * time.Minute)
+		p.loseEtcd(time.Hour)
+		rig.Settle(longAfter)
+		rig.WantEqual(t, p.reconnects().LoggedReconnects, 1)
+		p.wantNoFailuresButTimeouts()
+	})
+}
 
-		for line := range strings.Lines(p.log.String()) {
-			isTimeout := strings.Contains(line, context.DeadlineExceeded.Error())
-			if strings.Contains(line, "lease cannot be used") && !isTimeout {
-				t.Errorf("logged: %s", line)
-			}
-		}
+// The first shard that comes back moves the watches. That cuts the requests which
+// the second has left on the old connection.
+func TestReconnect_doesNotReportTheRequestsThatTheMoveCuts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		p.startManager(replicas.Options{Name: "x", Shards: 2})
+		p.loseEtcd(0)
+		rig.Settle(firstTimeout)
+
+		p.Inject(harktest.Fault{Resource: "leases", Name: "x-1", Delay: retryPeriod})
+		p.goAway()
+		rig.Settle(recoveryTime)
+		rig.WantEqual(t, p.reconnects().LoggedMoves, 1)
+		p.wantNoFailuresButTimeouts()
 
 		// Later failures count again.
-		p.GoDown()
-		rig.Settle(10 * time.Second)
+		p.Inject(harktest.Fault{Code: http.StatusForbidden, Message: "refused"})
+		rig.Settle(retryPeriod)
 		if !regexp.MustCompile("lease cannot be used.*refused").MatchString(p.log.String()) {
-			t.Errorf("the refused connection is not in the log:\n%s", p.log.String())
+			t.Errorf("the refusal is not in the log:\n%s", p.log.String())
 		}
 	})
+}
+
+func (p *balancedProcess) wantNoFailuresButTimeouts() {
+	p.t.Helper()
+	for line := range strings.Lines(p.log.String()) {
+		isTimeout := strings.Contains(line, context.DeadlineExceeded.Error())
+		if strings.Contains(line, "lease cannot be used") && !isTimeout {
+			p.t.Errorf("logged: %s", line)
+		}
+	}
 }
 
 // An Elector does not know of other Electors that share its connection.
@@ -324,13 +555,14 @@ func TestReconnect_doesNotCostAnotherElectorItsLease(t *testing.T) {
 
 		p.Inject(harktest.Fault{Resource: "leases", Name: "x", Silent: true})
 		p.Inject(harktest.Fault{Resource: "leases", Name: "y", Delay: time.Second})
-		rig.Settle(30 * time.Second)
+		rig.Settle(waitEnds + recoveryTime)
+		rig.WantEqual(t, p.closedConnections(), 1)
 		rig.Must(t, p.Put(rig.ConfigMap("a")))
 		rig.Settle(time.Second)
 		other.asLeader.WantLast(t, "a")
 
-		rig.Settle(2 * time.Minute)
-		rig.WantEqual(t, p.loggedReconnects(), 1)
+		rig.Settle(longAfter)
+		rig.WantEqual(t, p.reconnects().LoggedReconnects, 1)
 		if logged := strings.Join(warnings.All(), "\n"); strings.Contains(logged, "lease lost") {
 			t.Errorf("the other Elector has logged:\n%s", logged)
 		}
@@ -362,15 +594,16 @@ func TestReconnect_leavesTheResultOfACutWriteUnknown(t *testing.T) {
 		rig.Start(t, hark.New(m.Manager, options))
 		rig.Settle(time.Second)
 
-		// The server stores the Secret, but neither a response nor an event says so.
-		p.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Minute})
+		// The server stores the Secret, but neither a response nor an event says so
+		// until well after the connection has been closed.
+		p.Inject(harktest.Fault{Resource: "secrets", EventDelay: reconnectingEnds})
 		p.Inject(harktest.Fault{Resource: "secrets", Verb: "create", Silent: true, Times: 1})
 		rig.Must(t, p.Put(rig.ConfigMap("a")))
 		synctest.Wait()
 		rig.Must(t, p.Put(rig.Secret("default", "child-1", "web")))
 
-		p.loseEtcd(harktest.Fault{Silent: true}, 0)
-		rig.Settle(2 * time.Minute)
+		p.loseEtcd(0)
+		rig.Settle(longAfter)
 
 		rig.WantEqual(t, p.closedConnections(), 1)
 		rig.WantEqual(t, creations.All(), []string{"failed: true"})

@@ -284,11 +284,13 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 	ctx, used := traceConnection(ctx)
 	sent := time.Now()
 	object, err := s.leases.do(ctx, s.name, request, base)
+	latency := time.Since(sent)
+	conn := used.Load()
 
 	// This comes first, because the machine answers a failure with a new request,
 	// which should not use the same connection.
-	if conn := used.Load(); conn != nil && isTimeout(err) {
-		s.reconnectIfLost(*conn)
+	if conn != nil && isTimeout(err) {
+		s.reconnectIfDue(*conn)
 	}
 
 	s.updateMachine(func(now time.Time) {
@@ -297,12 +299,17 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 			return
 		}
 
-		s.machine.SetLatency(now.Sub(sent))
+		s.machine.SetLatency(latency)
 		s.machine.HandleResponse(now, request, recordOf(object))
 		s.setBaseLease(object)
 		s.err = nil
 		s.lastSuccess = request.Sent
 	})
+
+	// This comes last, because the response may have ended the reconnecting.
+	if conn != nil && err == nil {
+		s.moveWatchesIfDue(*conn, latency)
+	}
 }
 
 // handleError passes the error of a request to the machine, and keeps it for the

@@ -27,7 +27,11 @@ const notSyncedMessage = "the caches of this process are not synced"
 // process as the leader for too long.
 func (e *Elector) Status() membership.Status {
 	e.mu.Lock()
-	status := membership.Status{Identity: e.options.Identity, Reconnects: e.reconnects}
+	status := membership.Status{
+		Identity:   e.options.Identity,
+		Reconnects: e.reconnect.reconnects,
+		WatchMoves: e.reconnect.watchMoves,
+	}
 	for _, s := range e.shards {
 		s.updateTerm(time.Now())
 		status.Leases = append(status.Leases, s.lastStatus)

@@ -188,7 +188,7 @@ func (s *shard) beginTerm(now time.Time) {
 	}
 
 	// The interruption is over, so the next one is logged again.
-	s.reconnectedAt = time.Time{}
+	s.reconnect.isReported = false
 
 	// The holder has not changed, so recordMove will not list the interruption.
 	if s.term.resumed {

@@ -19,6 +19,10 @@ type Status struct {
 	// Reconnects counts the interruptions of the work in which this process has
 	// closed connections, in order to reach another API server.
 	Reconnects int
+
+	// WatchMoves counts how often this process has closed the connections of its
+	// lists and watches after such an interruption.
+	WatchMoves int
 }
 
 // LeaseStatus is one Lease as this process knows it.

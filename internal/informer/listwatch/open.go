@@ -100,14 +100,18 @@ func (s *Source) getResponseBody(
 
 // send sends the request, and checks the status and the media type of its
 // response. The caller must set the fields cancel and stopHangCheck of the
-// result.
+// result, and ctx must end with the request.
 func (s *Source) send(
 	ctx context.Context, r connection.Request, target *url.URL, accept string,
 ) (*responseBody, error) {
-	// Remember the connection for closeIfReadHangs.
+	// Remember the connection for closeIfReadHangs, and for a former leader that
+	// moves its watches.
 	var conn net.Conn
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(info httptrace.GotConnInfo) { conn = info.Conn },
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) {
+			conn = info.Conn
+			s.connection.InUse.Record(ctx, info.Conn)
+		},
 	})
 
 	httpRequest := (&http.Request{
@@ -115,7 +119,7 @@ func (s *Source) send(
 		URL:    target,
 		Host:   target.Host,
 		Header: http.Header{"Accept": {accept}},
-	}).WithContext(ctx)
+	}).WithContext(traced)
 	response, err := s.connection.Do(httpRequest)
 	if err != nil {
 		return nil, r.TransportError(err)

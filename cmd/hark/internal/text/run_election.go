@@ -89,11 +89,14 @@ var (
 		"如果迟迟不恢复，请查看各副本的日志，找出耗时过长的运行或失败的监听")
 )
 
-// A former leader closes its connection, in order to reach another API server.
+// A former leader closes its connections, in order to reach another API server.
 var (
 	LeaseReconnecting = message(
 		"Lease {lease}: requests time out, reconnecting to the API server; this also interrupts other requests",
 		"Lease {lease}：请求超时，正在重新连接 API server，其他请求也会因此中断")
+	LeaseMovingWatches = message(
+		"Lease {lease}: requests succeed again, moving lists and watches off their old connections; this also interrupts other requests",
+		"Lease {lease}：请求已恢复，正在关闭旧连接并重新建立 list 和 watch，旧连接上的其他请求也会中断")
 	TryEtcdOrLeaseTimes = message(
 		"check that each API server can reach etcd; if the server is only slow, raise --leader-elect-renew-deadline and --leader-elect-lease-duration",
 		"检查每个 API server 能否连上 etcd；如果只是响应慢，请加大 --leader-elect-renew-deadline 和 --leader-elect-lease-duration")

@@ -27,6 +27,7 @@ type leaseLog struct {
 	warned   bool   // whether warnOfOtherCommand printed its warning
 
 	reconnects int // Status.Reconnects when warnOfReconnect last printed
+	watchMoves int // the same for Status.WatchMoves
 }
 
 // settleTime is how long leaseLog holds back a status that may still change.
@@ -93,9 +94,14 @@ func (log *leaseLog) record(status membership.Status) {
 // warnOfReconnect says so if the elector has begun to close connections, because
 // that also makes other requests fail.
 func (log *leaseLog) warnOfReconnect(status membership.Status) {
-	if c := log.source; status.Reconnects > log.reconnects {
+	c := log.source
+	if status.Reconnects > log.reconnects {
 		log.reconnects = status.Reconnects
 		c.env.Warn(c.env.Say(text.LeaseReconnecting, "lease", c.leaseNames()), text.TryEtcdOrLeaseTimes)
+	}
+	if status.WatchMoves > log.watchMoves {
+		log.watchMoves = status.WatchMoves
+		c.env.Warn(c.env.Say(text.LeaseMovingWatches, "lease", c.leaseNames()), text.TryEtcdOrLeaseTimes)
 	}
 }
 

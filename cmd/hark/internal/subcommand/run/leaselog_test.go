@@ -23,12 +23,15 @@ func TestLogLeases_saysOnceForEachFaultThatItReconnects(t *testing.T) {
 		go source.logLeases(t.Context(), elector.StatusChanged(), ended)
 		rig.Settle(30 * time.Second)
 
+		// The reconnecting begins 25 s into a fault. This server speaks HTTP/1.1, so the
+		// watch of the Lease has a connection of its own, and must be moved.
 		for i := range 2 {
 			heal := server.Inject(harktest.Fault{Resource: "leases", Silent: true})
 			rig.Settle(40 * time.Second)
 			heal()
 			rig.Settle(20 * time.Second)
 			rig.WantEqual(t, strings.Count(said.String(), "reconnecting to the API server"), i+1)
+			rig.WantEqual(t, strings.Count(said.String(), "moving lists and watches"), i+1)
 		}
 	})
 }
