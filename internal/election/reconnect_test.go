@@ -360,6 +360,25 @@ func TestReconnect_cutsALongListOnAnotherConnectionAtMostOnce(t *testing.T) {
 	}
 }
 
+// A quick error is no sign of a healthy server, and must not use up the one move.
+func TestReconnect_movesWatchesOnlyAfterASuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		m := p.startManager(replicas.Options{Name: "x"})
+		p.leaveWatchesBehind()
+
+		p.loseEtcd(0)
+		heal := p.Inject(harktest.Fault{Code: http.StatusServiceUnavailable})
+		rig.Must(t, p.Put(rig.ConfigMap("a")))
+		rig.Settle(reconnectingEnds + recoveryTime)
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 1, LoggedReconnects: 1})
+
+		heal()
+		rig.Settle(recoveryTime)
+		m.wantReconciled(t, "a")
+	})
+}
+
 // The process has lost both shards. Quick answers for the one that has a new
 // leader do not end the reconnecting for the other.
 func TestReconnect_movesNoWatchWhileAnotherShardReconnects(t *testing.T) {
