@@ -33,8 +33,14 @@ func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 		return
 	}
 
-	// A failure only matters while its object exists. That is still possible if
-	// the object has merely left the selectors.
+	// The program has missed this deletion, so the summary must not forget it.
+	if e.isRefused(box, inst) {
+		e.abandonRemoved(k, inst)
+		return
+	}
+
+	// Any other failure only matters while its object exists. That is still
+	// possible if the object has merely left the selectors.
 	mayExist := box.selectsByContent() && inst.absence != telemetry.Deleted
 	if !mayExist {
 		return

@@ -91,7 +91,7 @@ type instance struct {
 	failure Failure // if result is failing or parked
 
 	// requestFailed is set if the failure is that of a request of the
-	// finalizer, and not the program's.
+	// finalizer or of checkCleanupCanRun, and not the program's.
 	requestFailed bool
 
 	// restoring is set while failure comes from Options.State, and the controller

@@ -57,7 +57,8 @@ type Options struct {
 	FormerFinalizers []string
 
 	// CheckKey returns an error if Program refuses every run for a key. Such an
-	// object is parked instead of getting the Finalizer. Nil accepts all keys.
+	// object is parked instead of getting the Finalizer. Nil accepts all keys. It is
+	// called under the engine's lock, and must not block.
 	CheckKey func(hook.Key) error
 
 	// LaneLabel is the name of a label that divides the objects into lanes, one

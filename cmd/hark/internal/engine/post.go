@@ -394,7 +394,8 @@ func (e *Engine) postRemoval(
 // patch nor a cleanup. The caller holds mu.
 func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *telemetry.Cause) {
 	if inst := box.present; inst != nil && !inst.object.Deleting() {
-		if inst.staysParked() && e.finalizer.IsCurrent(inst.object) {
+		getsNoPatch := e.finalizer.IsCurrent(inst.object) || e.isRefused(box, inst)
+		if inst.staysParked() && getsNoPatch {
 			return
 		}
 	}

@@ -10,8 +10,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/tracing"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -171,14 +173,28 @@ func (e *Engine) runCleanup(ctx context.Context, r *controller.Reconcile) (workq
 // refuses, because its deletion would never end. The error parks the object, so it
 // is reported even if --on and --when select none of its changes.
 func (e *Engine) checkCleanupCanRun(r *controller.Reconcile) error {
-	// If the object has the finalizer already, the patch only renames it.
-	if e.options.CheckKey == nil || e.finalizer.IsOn(r.Object) {
-		return nil
-	}
-	if err := e.options.CheckKey(requestKey(r.Kind, r.Item)); err != nil {
+	if err := e.whyRefused(r.Kind, r.Object); err != nil {
 		return workqueue.Permanent(err)
 	}
 	return nil
+}
+
+// whyRefused returns the reason why an object must not get the finalizer, or nil.
+// An object that has it under a former name still gets the new one.
+func (e *Engine) whyRefused(kind *kube.Kind, object *wire.Object) error {
+	if e.options.CheckKey == nil || e.finalizer.IsOn(object) {
+		return nil
+	}
+	return e.options.CheckKey(requestKey(kind, object.Key()))
+}
+
+// isRefused reports whether checkCleanupCanRun has parked an object. The caller
+// holds mu.
+func (e *Engine) isRefused(box *mailbox, inst *instance) bool {
+	if !inst.requestFailed || inst.isFinalizerOnly() {
+		return false
+	}
+	return e.whyRefused(box.kind, inst.object) != nil
 }
 
 // errCleanupUnfinished fails a cleanup that asks for a later run, for which

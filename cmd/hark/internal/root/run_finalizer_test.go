@@ -151,6 +151,26 @@ func TestFinalizer_isNotAddedToAnObjectWithARefusedName(t *testing.T) {
 	}
 }
 
+func TestFinalizer_reportsARefusedNameOnceAndCountsItsDeletion(t *testing.T) {
+	c := newRoleCluster(t)
+	words := strings.Fields("roles --resync=1s --workers=1" + finalizerFlag + "--")
+	hark := c.run(append(words, program(t, "last-argument"), "{name}")...)
+	waitUntil(t, "two resyncs", func() bool { return strings.Count(hark.out.String(), "| plain") > 2 })
+	if strings.Count(hark.err.String(), "is not safe") != 1 {
+		t.Errorf("want one report of the name:\n%s", hark.err)
+	}
+
+	// Events come in order, so the cleanup shows that hark has seen both deletions.
+	c.do(c.Delete(t.Context(), newRole(refusedName)))
+	c.do(c.Delete(t.Context(), newRole("plain")))
+	hark.prints("plain DELETED")
+	hark.cancel(cmdutil.ErrTimeUp)
+	if code := hark.exit(); code != cmdutil.ExitError {
+		t.Fatalf("exit %d; want 1, because a deletion was not handled\n%s", code, hark.err)
+	}
+	hark.says("1 parked")
+}
+
 func TestFinalizer_staysOnAnObjectWithARefusedNameUntilItsCleanup(t *testing.T) {
 	const flags = "--former-finalizer=example.com/former"
 	for _, finalizer := range []string{"example.com/x", "example.com/former"} {
