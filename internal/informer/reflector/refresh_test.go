@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,9 +58,11 @@ func TestRefresh_doesNotInterruptTheListOfAnEarlierCall(t *testing.T) {
 		}
 
 		// The second call needs a list that begins after it, so it waits for both.
-		go wantRefresh(listTime)
+		var first sync.WaitGroup
+		first.Go(func() { wantRefresh(listTime) })
 		time.Sleep(listTime / 2)
 		wantRefresh(2 * listTime)
+		first.Wait()
 	})
 }
 
