@@ -133,6 +133,13 @@ func (b *balancer) loseEtcd(noticedAfter time.Duration) {
 	}
 }
 
+// loseEtcdOnNewest is like loseEtcd if older connections lead to other servers.
+func (b *balancer) loseEtcdOnNewest() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.conns[len(b.conns)-1].hasLostEtcd.Store(true)
+}
+
 // goAway sends a GOAWAY, as an API server with --goaway-chance does. Running
 // requests stay on their connection, and later ones get a new one.
 func (b *balancer) goAway() {

@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"math/bits"
+	"slices"
 	"sync"
 
 	"github.com/gocampus/hark/internal/election/lease"
@@ -93,6 +94,12 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 		e.shards = append(e.shards, newShard(e, i))
 	}
 	return e, nil
+}
+
+// isRecordedInAnyLease reports whether a Lease names this process as its holder,
+// even if it was not renewed in time. The caller holds mu.
+func (e *Elector) isRecordedInAnyLease() bool {
+	return slices.ContainsFunc(e.shards, func(s *shard) bool { return s.machine.IsRecordedHolder() })
 }
 
 // DividesCache returns Options.DivideCache.

@@ -67,10 +67,7 @@ func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.
 
 	// A member that starts late must not make a working process offer its Leases
 	// to others while the new caches fill.
-	holdsLease := slices.ContainsFunc(e.shards, func(s *shard) bool {
-		return s.machine.IsRecordedHolder()
-	})
-	m.newcomer = holdsLease && !e.stopping
+	m.newcomer = e.isRecordedInAnyLease() && !e.stopping
 
 	e.members = append(e.members, m)
 	e.updateReadiness()

@@ -47,13 +47,21 @@ const (
 // reconnectState is shared by all shards, as the connections are. Elector.mu
 // guards it.
 type reconnectState struct {
+	// pendingSince is when the Lease was lost, while step 2 has yet to close a
+	// connection for that. It counts only as long as it isRecent.
+	//
+	// The wait delays that step, but nothing in the wait cancels it. Otherwise a
+	// single late renewal, or the sight of a successor, would leave the process on
+	// the faulty server for good.
+	pendingSince time.Time
+
 	// mustMoveWatches is set by each timeout for a lost Lease, and cleared by step 3.
 	mustMoveWatches bool
 
 	// closedAt is when step 2 or 3 last began to close connections, or zero.
 	closedAt time.Time
 
-	// isReported is set once step 2 is in the log, and cleared when a term begins.
+	// isReported is set once step 2 is in the log, and cleared when a term ends.
 	isReported bool
 
 	reconnects int // see Status.Reconnects
@@ -91,17 +99,22 @@ func (s *shard) reconnectIfDue(conn net.Conn) {
 // recordTimeout notes a timeout, and returns true if the caller must close its
 // connection. The caller holds mu.
 func (s *shard) recordTimeout(now time.Time) (mustClose bool) {
-	if !s.hasJustLostLastLease(now) {
+	isPending := s.isRecent(s.reconnect.pendingSince, now)
+	if s.hasJustLostLastLease(now) {
+		// Step 3 is needed even if step 2 never comes. During the wait, a GOAWAY may
+		// take the requests for the Lease to a healthy server, and leave the watches.
+		s.reconnect.mustMoveWatches = true
+
+		if !isPending {
+			s.reconnect.pendingSince = s.machine.HoldsUntil()
+			isPending = true
+		}
+	}
+	if !isPending || s.waitsForStandby(now) {
 		return false
 	}
 
-	// Step 3 is needed even if step 2 never comes. During the wait, a GOAWAY may
-	// take the requests for the Lease to a healthy server, and leave the watches.
-	s.reconnect.mustMoveWatches = true
-	if now.Sub(s.machine.HoldsUntil()) < reconnectFrom*s.times.Duration {
-		return false
-	}
-
+	s.reconnect.pendingSince = time.Time{}
 	s.reconnect.closedAt = now
 	if !s.reconnect.isReported {
 		s.reconnect.isReported = true
@@ -117,8 +130,7 @@ const reconnectHint = "this also interrupts other requests; check that each API 
 	"reach etcd, or raise RenewDeadline and LeaseDuration if the server is only slow"
 
 // hasJustLostLastLease reports whether this process has recently failed to renew
-// the Lease, and holds no other. Steps 1 and 2 last as long as that is true. The
-// caller holds mu.
+// the Lease, and holds no other. The caller holds mu.
 func (s *shard) hasJustLostLastLease(now time.Time) bool {
 	for _, other := range s.shards {
 		if other.machine.HoldsLease(now) {
@@ -127,8 +139,20 @@ func (s *shard) hasJustLostLastLease(now time.Time) bool {
 	}
 
 	// A process that has seen another holder is an ordinary standby.
-	isRecent := now.Sub(s.machine.HoldsUntil()) < reconnectUntil*s.times.Duration
-	return s.machine.IsRecordedHolder() && isRecent
+	return s.machine.IsRecordedHolder() && s.isRecent(s.machine.HoldsUntil(), now)
+}
+
+// isRecent reports whether the loss of a Lease is still a reason to reconnect.
+func (s *shard) isRecent(loss, now time.Time) bool {
+	return now.Sub(loss) < reconnectUntil*s.times.Duration
+}
+
+// waitsForStandby reports whether step 1 goes on. It is over once others have taken
+// all Leases, because this process may send no further request that could lead to
+// step 2. The caller holds mu.
+func (s *shard) waitsForStandby(now time.Time) bool {
+	isEarly := now.Sub(s.reconnect.pendingSince) < reconnectFrom*s.times.Duration
+	return isEarly && s.isRecordedInAnyLease()
 }
 
 // moveWatchesIfDue takes step 3, after a request for the Lease has succeeded on

@@ -191,6 +191,74 @@ func TestReconnect_letsAHealthyStandbyGoFirst(t *testing.T) {
 	})
 }
 
+// The watch of the Lease is on a healthy server here, and shows the successor during
+// the wait. If that cancelled the reconnect, all later requests would time out.
+func TestReconnect_isNotCancelledByATakeoverDuringTheWait(t *testing.T) {
+	withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
+		p := newBalancedProcess(t)
+		former := p.startManager(options)
+		standby := newProcessOn(t, p.Rig).startManager(options)
+		p.leaveWatchesBehind()
+
+		p.loseEtcdOnNewest()
+		rig.Settle(leaseDuration - retryPeriod)
+		rig.WantEqual(t, p.reconnects(), reconnects{})
+		rig.Settle(longAfter)
+		rig.WantEqual(t, p.reconnects().LoggedReconnects, 1)
+
+		rig.Must(t, standby.stop())
+		rig.Must(t, p.Put(rig.ConfigMap("a")))
+		rig.Settle(recoveryTime)
+		former.wantReconciled(t, "a")
+	})
+}
+
+// interruptLease lets the requests for the Lease hang until one has timed out, and
+// then lets the leader renew it. That takes 16 s, so it ends during the wait.
+func (p *balancedProcess) interruptLease() {
+	heal := p.Inject(harktest.Fault{Resource: "leases", Silent: true})
+	rig.Settle(firstTimeout + time.Second)
+	heal()
+	rig.Settle(retryPeriod + time.Second)
+}
+
+// A server that answers now and then keeps a standby from taking the Lease. If each
+// renewal started the wait again, the leader would never leave that server.
+func TestReconnect_isNotCancelledByARenewalDuringTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		p.startManager(replicas.Options{Name: "x"})
+
+		p.interruptLease()
+		rig.WantEqual(t, p.reconnects(), reconnects{})
+		p.interruptLease()
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 1, LoggedReconnects: 1})
+	})
+}
+
+func TestReconnect_followsARenewalOnlyOnceAndWithinItsLimit(t *testing.T) {
+	for pause, want := range map[time.Duration]int{0: 1, reconnectingEnds: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newBalancedProcess(t)
+			p.startManager(replicas.Options{Name: "x"})
+			p.interruptLease()
+			rig.Settle(pause)
+
+			// Single renewals time out, which does not cost the Lease.
+			for range 2 {
+				p.Inject(harktest.Fault{Verb: "update", Silent: true, Times: 1})
+				rig.Settle(firstTimeout + retryPeriod)
+			}
+			rig.WantEqual(t, p.reconnects(), reconnects{Closed: want, LoggedReconnects: want})
+
+			// The next loss has its own warning.
+			p.loseEtcd(0)
+			rig.Settle(waitEnds + recoveryTime)
+			rig.WantEqual(t, p.reconnects(), reconnects{Closed: want + 1, LoggedReconnects: want + 1})
+		})
+	}
+}
+
 func TestReconnect_movesWatchesFromAnOlderConnection(t *testing.T) {
 	withAndWithoutShards(t, func(t *testing.T, options replicas.Options) {
 		p := newBalancedProcess(t)
@@ -434,14 +502,14 @@ func (p *balancedProcess) wantTimeoutsWithoutReconnect() {
 	rig.WantEqual(p.t, p.reconnects(), reconnects{})
 }
 
-// The watch that reports the new leader shows that the server still has etcd.
+// The process is an ordinary standby already when its first request times out.
 func TestReconnect_sparesAFormerLeaderThatHasSeenItsSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newBalancedProcess(t)
 		p.startManager(replicas.Options{Name: "x"})
 
 		p.Inject(harktest.Fault{Resource: "leases", Silent: true})
-		rig.Settle(leaseDuration)
+		rig.Settle(firstTimeout - time.Second)
 		rig.Must(t, p.Put(leaseOfAnotherReplica()))
 		rig.Settle(longAfter)
 		p.wantTimeoutsWithoutReconnect()

@@ -125,6 +125,9 @@ func (s *shard) updateTerm(now time.Time) {
 		t.cancel(ErrLeaseLost)
 		s.term = nil
 		s.previous = t
+
+		// Each interruption of the work has its own warning.
+		s.reconnect.isReported = false
 	case s.machine.Draining() && !t.handsOver:
 		s.beginHandOver(t)
 	}
@@ -186,9 +189,6 @@ func (s *shard) beginTerm(now time.Time) {
 		acquired: s.machine.Record().Acquired,
 		resumed:  s.continuesPreviousTerm(),
 	}
-
-	// The interruption is over, so the next one is logged again.
-	s.reconnect.isReported = false
 
 	// The holder has not changed, so recordMove will not list the interruption.
 	if s.term.resumed {
