@@ -156,7 +156,7 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		// The program gets no changes of a terminating object.
 		inst.causes = nil
 	}
-	if inst.requestFailed {
+	if inst.requestFailed && !e.isRefused(box, inst) {
 		inst.requestFailed = false
 		inst.result = notRun
 	}

@@ -152,7 +152,11 @@ func TestFinalizer_isNotAddedToAnObjectWithARefusedName(t *testing.T) {
 }
 
 func TestFinalizer_reportsARefusedNameOnceAndCountsItsDeletion(t *testing.T) {
-	c := newRoleCluster(t)
+	t.Run("gone", func(t *testing.T) { checkRefusedDeletion(t, newRoleCluster(t)) })
+	t.Run("terminating", func(t *testing.T) { checkRefusedDeletion(t, newRoleCluster(t, "example.com/other")) })
+}
+
+func checkRefusedDeletion(t *testing.T, c roleCluster) {
 	words := strings.Fields("roles --resync=1s --workers=1" + finalizerFlag + "--")
 	hark := c.run(append(words, program(t, "last-argument"), "{name}")...)
 	waitUntil(t, "two resyncs", func() bool { return strings.Count(hark.out.String(), "| plain") > 2 })
