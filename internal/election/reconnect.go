@@ -25,7 +25,8 @@ import (
 //  1. It waits, so that a standby on a healthy server takes the Lease first. That
 //     is the better leader, because this process may have other clients whose
 //     connections it cannot close.
-//  2. It reconnects, by closing each connection on which such a request times out.
+//  2. It reconnects, by closing the connection of the next request that is slow or
+//     times out. While the Lease is lost, each further timeout repeats that.
 //  3. Once it has found a healthy server, it moves its lists and watches, by
 //     closing their connections. After a GOAWAY, these are older than the
 //     connection of the Lease, so step 2 does not reach them.
@@ -47,12 +48,13 @@ const (
 // reconnectState is shared by all shards, as the connections are. Elector.mu
 // guards it.
 type reconnectState struct {
-	// pendingSince is when the Lease was lost, while step 2 has yet to close a
-	// connection for that. It counts only as long as it isRecent.
+	// pendingSince is when the Lease was lost. A timeout sets it, and step 2 clears
+	// it, so each closed connection needs a timeout of its own. It counts only as
+	// long as it isRecent.
 	//
-	// The wait delays that step, but nothing in the wait cancels it. Otherwise a
-	// single late renewal, or the sight of a successor, would leave the process on
-	// the faulty server for good.
+	// It stays set if the process renews the Lease or sees a successor during the
+	// wait. Neither shows that its server is healthy, and it would never leave a
+	// server that answers now and then.
 	pendingSince time.Time
 
 	// mustMoveWatches is set by each timeout for a lost Lease, and cleared by step 3.
@@ -83,11 +85,63 @@ func traceConnection(ctx context.Context) (traced context.Context, used *atomic.
 // request. With a long RenewDeadline, the server is the first to do so.
 func isTimeout(err error) bool { return neterr.IsTimeout(err) || apierrors.IsTimeout(err) }
 
-// reconnectIfDue takes steps 1 and 2, after a request for the Lease has timed out
-// on conn. The caller does not hold mu.
+// recordTimeout begins the three steps, if a request has timed out for a Lease that
+// is lost. The caller does not hold mu.
+func (s *shard) recordTimeout() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	now := time.Now()
+	if !s.hasJustLostLastLease(now) {
+		return
+	}
+
+	// If the Lease has come back and was lost again, the wait does not start over.
+	if !s.isRecent(s.reconnect.pendingSince, now) {
+		s.reconnect.pendingSince = s.machine.HoldsUntil()
+	}
+
+	// Step 3 is needed even if step 2 never comes. During the wait, a GOAWAY may
+	// take the requests for the Lease to a healthy server, and leave the watches.
+	s.reconnect.mustMoveWatches = true
+}
+
+// hasJustLostLastLease reports whether this process has recently failed to renew
+// the Lease, has seen no successor, and holds no other Lease. The caller holds mu.
+func (s *shard) hasJustLostLastLease(now time.Time) bool {
+	for _, other := range s.shards {
+		if other.machine.HoldsLease(now) {
+			return false
+		}
+	}
+	return s.machine.IsRecordedHolder() && s.isRecent(s.machine.HoldsUntil(), now)
+}
+
+// isRecent reports whether the loss of a Lease is still a reason to reconnect. That
+// is false for the zero time.
+func (s *shard) isRecent(loss, now time.Time) bool {
+	return now.Sub(loss) < reconnectUntil*s.times.Duration
+}
+
+// waitsForStandby reports whether step 1 goes on. It ends early once others have
+// taken all Leases, because a standby may send no further request that could lead to
+// step 2. The caller holds mu.
+func (s *shard) waitsForStandby(now time.Time) bool {
+	isEarly := now.Sub(s.reconnect.pendingSince) < reconnectFrom*s.times.Duration
+	return isEarly && s.isRecordedInAnyLease()
+}
+
+// reconnectIfDue takes step 2, after a request for the Lease has timed out or was
+// slow on conn. The caller does not hold mu.
 func (s *shard) reconnectIfDue(conn net.Conn) {
 	s.mu.Lock()
-	isDue := s.recordTimeout(time.Now())
+	now := time.Now()
+	isDue := s.isRecent(s.reconnect.pendingSince, now) && !s.waitsForStandby(now)
+	if isDue {
+		s.reconnect.pendingSince = time.Time{}
+		s.reconnect.closedAt = now
+		s.reportReconnect()
+	}
 	s.mu.Unlock()
 
 	// Closing a TLS connection can block for seconds, so the lock is not held.
@@ -96,75 +150,27 @@ func (s *shard) reconnectIfDue(conn net.Conn) {
 	}
 }
 
-// recordTimeout notes a timeout, and returns true if the caller must close its
-// connection. The caller holds mu.
-func (s *shard) recordTimeout(now time.Time) (mustClose bool) {
-	isPending := s.isRecent(s.reconnect.pendingSince, now)
-	if s.hasJustLostLastLease(now) {
-		// Step 3 is needed even if step 2 never comes. During the wait, a GOAWAY may
-		// take the requests for the Lease to a healthy server, and leave the watches.
-		s.reconnect.mustMoveWatches = true
-
-		if !isPending {
-			s.reconnect.pendingSince = s.machine.HoldsUntil()
-			isPending = true
-		}
-	}
-	if !isPending || s.waitsForStandby(now) {
-		return false
+// reportReconnect puts step 2 into the status and the log, once for each
+// interruption of the work. The caller holds mu.
+func (s *shard) reportReconnect() {
+	if s.reconnect.isReported {
+		return
 	}
 
-	s.reconnect.pendingSince = time.Time{}
-	s.reconnect.closedAt = now
-	if !s.reconnect.isReported {
-		s.reconnect.isReported = true
-		s.reconnect.reconnects++
-		s.notifyStatusChanged()
-		s.log(slog.LevelWarn, "lease requests time out, reconnecting to the API server",
-			"limit", (reconnectUntil-reconnectFrom)*s.times.Duration, "hint", reconnectHint)
-	}
-	return true
+	s.reconnect.isReported = true
+	s.reconnect.reconnects++
+	s.notifyStatusChanged()
+	s.log(slog.LevelWarn, "lease requests time out, reconnecting to the API server",
+		"limit", reconnectUntil*s.times.Duration, "hint", reconnectHint)
 }
 
 const reconnectHint = "this also interrupts other requests; check that each API server can " +
 	"reach etcd, or raise RenewDeadline and LeaseDuration if the server is only slow"
 
-// hasJustLostLastLease reports whether this process has recently failed to renew
-// the Lease, and holds no other. The caller holds mu.
-func (s *shard) hasJustLostLastLease(now time.Time) bool {
-	for _, other := range s.shards {
-		if other.machine.HoldsLease(now) {
-			return false
-		}
-	}
-
-	// A process that has seen another holder is an ordinary standby.
-	return s.machine.IsRecordedHolder() && s.isRecent(s.machine.HoldsUntil(), now)
-}
-
-// isRecent reports whether the loss of a Lease is still a reason to reconnect.
-func (s *shard) isRecent(loss, now time.Time) bool {
-	return now.Sub(loss) < reconnectUntil*s.times.Duration
-}
-
-// waitsForStandby reports whether step 1 goes on. It is over once others have taken
-// all Leases, because this process may send no further request that could lead to
-// step 2. The caller holds mu.
-func (s *shard) waitsForStandby(now time.Time) bool {
-	isEarly := now.Sub(s.reconnect.pendingSince) < reconnectFrom*s.times.Duration
-	return isEarly && s.isRecordedInAnyLease()
-}
-
-// moveWatchesIfDue takes step 3, after a request for the Lease has succeeded on
-// conn. The informers resume their watches as after any lost connection. The
+// moveWatchesIfDue takes step 3, after a request for the Lease has succeeded quickly
+// on conn. The informers resume their watches as after any lost connection. The
 // caller does not hold mu.
-func (s *shard) moveWatchesIfDue(conn net.Conn, latency time.Duration) {
-	// A slow answer is no sign of a better server, and a list would take long to
-	// start again there.
-	if latency >= s.times.Retry {
-		return
-	}
-
+func (s *shard) moveWatchesIfDue(conn net.Conn) {
 	s.mu.Lock()
 	others := s.recordQuickAnswer(time.Now(), conn)
 	s.mu.Unlock()
@@ -189,7 +195,7 @@ func (s *shard) recordQuickAnswer(now time.Time, healthy net.Conn) (mustClose []
 		return nil
 	}
 
-	// Wait until step 2 is over for all shards. Otherwise, if only some requests
+	// Wait until no shard can repeat step 2. Otherwise, if only some requests
 	// time out, each of them would lead to another move, and no list could finish.
 	mayReconnect := func(other *shard) bool { return other.hasJustLostLastLease(now) }
 	if slices.ContainsFunc(s.shards, mayReconnect) {

@@ -236,6 +236,25 @@ func TestReconnect_isNotCancelledByARenewalDuringTheWait(t *testing.T) {
 	})
 }
 
+// A server can be slow enough to interrupt the work all the time, and yet seldom let
+// a request time out.
+func TestReconnect_needsNoSecondTimeoutIfTheServerStaysSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newBalancedProcess(t)
+		p.startManager(replicas.Options{Name: "x"})
+		p.interruptLease()
+
+		// The first slow answer comes during the wait.
+		const latency = renewDeadline/2 + time.Second
+		p.Inject(harktest.Fault{Resource: "leases", Delay: latency})
+		rig.Settle(retryPeriod + latency)
+		rig.WantEqual(t, p.reconnects(), reconnects{})
+
+		rig.Settle(longAfter)
+		rig.WantEqual(t, p.reconnects(), reconnects{Closed: 1, LoggedReconnects: 1})
+	})
+}
+
 func TestReconnect_followsARenewalOnlyOnceAndWithinItsLimit(t *testing.T) {
 	for pause, want := range map[time.Duration]int{0: 1, reconnectingEnds: 0} {
 		synctest.Test(t, func(t *testing.T) {

@@ -285,11 +285,17 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 	sent := time.Now()
 	object, err := s.leases.do(ctx, s.name, request, base)
 	latency := time.Since(sent)
+	isQuick := latency < s.times.Retry
 	conn := used.Load()
 
 	// This comes first, because the machine answers a failure with a new request,
 	// which should not use the same connection.
-	if conn != nil && isTimeout(err) {
+	switch {
+	case conn == nil:
+	case isTimeout(err):
+		s.recordTimeout()
+		s.reconnectIfDue(*conn)
+	case err == nil && !isQuick:
 		s.reconnectIfDue(*conn)
 	}
 
@@ -306,9 +312,11 @@ func (s *shard) sendRequest(ctx context.Context, request lease.Request, base *co
 		s.lastSuccess = request.Sent
 	})
 
-	// This comes last, because the response may have ended the reconnecting.
-	if conn != nil && err == nil {
-		s.moveWatchesIfDue(*conn, latency)
+	// This comes last, because the response may have ended the reconnecting. On a
+	// slow server, a list would gain nothing by starting again.
+	isHealthy := err == nil && isQuick
+	if conn != nil && isHealthy {
+		s.moveWatchesIfDue(*conn)
 	}
 }
 
