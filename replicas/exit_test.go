@@ -47,10 +47,10 @@ func runUntilLeaseLost(
 		}
 	})
 
-	err := manager.Run(ctx)
+	runErr := manager.Run(ctx)
 	stop()
 	leading.Wait() // the Lease is released when both calls have ended
-	return errors.Join(err, leadErr)
+	return errors.Join(runErr, leadErr)
 }
 
 // exitingReplica is a process that runs the example.
@@ -77,7 +77,7 @@ func catchExit(t *testing.T) *atomic.Int64 {
 	return exitCode
 }
 
-// holderOf returns who holds a Lease, or "" if it is released or does not exist.
+// holderOf returns the holder of a Lease, or "" for a released or missing one.
 func holderOf(t *testing.T, r rig.Rig, name string) string {
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
 	if r.Get(t.Context(), lease) != nil {

@@ -85,8 +85,8 @@ var ErrHandedOver = election.ErrHandedOver
 // If it has lost its last Lease and the requests for it time out, it tries to reach
 // another API server. It first waits for up to LeaseDuration, so that a standby can
 // take over. Then, for a limited time, it closes connections on which such requests
-// time out. When the server answers quickly again, it also closes the other
-// connections of its client's lists and watches, once. Closing a connection
+// time out or are slow. When the server answers quickly again, it also closes the
+// other connections of its client's lists and watches, once. Closing a connection
 // interrupts all requests on it. For the limits, and for how to exit instead, see
 // https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 type Elector struct{ handle }
