@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/reflector"
 )
 
 // The watches of a standby may lag behind the server without any failure. A new
@@ -24,19 +25,42 @@ import (
 //	3. the event handlers queue the keys of the changes that were missed
 //	   (the term can open now)
 //	4. WaitCaughtUp for all sources, only to notice requests that hang
+//
+// A process whose catch-up is overdue becomes unready, so that a healthy replica
+// can take its Leases: see readiness.go. But a list that has sent nothing yet may
+// just be slow, and it may be as slow for every replica. Each takeover then costs
+// another list, and no work gets done. Two rules end this handing over:
+//
+//   - Each catch-up that ends sets the limit for the next one, so the limit grows
+//     until the lists fit into it. With lists of 40 s, a slow primary source
+//     raises it from 15 s to 80 s, and a slow secondary one to 30 s and then to
+//     60 s. A catch-up that hangs does not end, and so raises nothing.
+//   - A standby finishes an overdue catch-up before it asks for a Lease again.
+//     Each new term needs another list, for which WaitCaughtUp makes the older
+//     catch-ups wait too. If Leases kept arriving, none of them would end, and the
+//     limit would never grow.
+//
+// Both rules decide only whether the process is ready. A term always waits for
+// steps 1 to 3, however long they take.
 
-// catchUpTimes records the timing of catch-ups, so that catchUpIsOverdue can
+// catchUpTimes records the timing of catch-ups, so that catchUpHasStalled can
 // tell a slow one from one that hangs. The catch-ups of all shards share one
 // value, because readiness is reported for the controller as a whole.
 // Controller.mu guards it.
 type catchUpTimes struct {
 	// starts holds the start of each running catch-up, the oldest first.
 	starts []time.Time
-	// lastDuration is how long the last finished catch-up kept its term waiting.
+	// lastDuration is how long the last finished catch-up took, except that step 4
+	// counts only up to the limit with which that catch-up began.
 	lastDuration time.Duration
 	// informersDone is when the latest catch-up of any shard got past step 2,
 	// whether that step succeeded or failed. It is zero before the first one.
 	informersDone time.Time
+}
+
+// limit returns how long a catch-up may run before it is overdue.
+func (t *catchUpTimes) limit() time.Duration {
+	return max(failingLimit, 2*t.lastDuration)
 }
 
 // startCatchUp runs a catch-up in the background, and returns a channel that is
@@ -49,14 +73,12 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 	start := time.Now()
 	c.mu.Lock()
 	c.catchUps.starts = append(c.catchUps.starts, start)
+	limit := c.catchUps.limit()
 	c.mu.Unlock()
 
 	ready := make(chan struct{})
 	c.background.Go(func() {
 		err := c.prepareCachesForTerm(ctx)
-
-		// Step 4 lasts for as long as a source keeps failing. It is left out of the
-		// duration, which would otherwise inflate the limit of catchUpIsOverdue.
 		termWaited := time.Since(start)
 		if err == nil {
 			close(ready)
@@ -66,7 +88,13 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 			// stays unready. The wait fails only at a shutdown.
 			_ = waitCaughtUp(ctx, c.distinctSources())
 		}
-		c.endCatchUp(start, termWaited)
+
+		// Step 4 must count, or a slow secondary source would be overdue in every
+		// term. But it also lasts for as long as a source keeps failing, and an hour
+		// of that must not hide the next hang for two. So it can at most double the
+		// limit.
+		cappedTotal := min(time.Since(start), limit)
+		c.endCatchUp(start, max(termWaited, cappedTotal))
 	})
 	return ready
 }
@@ -96,15 +124,15 @@ func (c *Controller) prepareCachesForTerm(ctx context.Context) error {
 	return flushHandlers(ctx, c.primarySources())
 }
 
-// endCatchUp records the end of the catch-up that began at start, and that kept
-// its term waiting for termWaited.
-func (c *Controller) endCatchUp(start time.Time, termWaited time.Duration) {
+// endCatchUp records the end of the catch-up that began at start. duration
+// becomes catchUpTimes.lastDuration.
+func (c *Controller) endCatchUp(start time.Time, duration time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	at := slices.Index(c.catchUps.starts, start)
 	c.catchUps.starts = slices.Delete(c.catchUps.starts, at, at+1)
-	c.catchUps.lastDuration = termWaited
+	c.catchUps.lastDuration = duration
 }
 
 // refreshSources does steps 1 and 2 of a catch-up. It calls refresh, which is
@@ -129,21 +157,59 @@ func waitCaughtUp(ctx context.Context, sources []*Source) error {
 	return forEachSource(sources, func(s *Source) error { return s.Informer.WaitCaughtUp(ctx) })
 }
 
-// catchUpIsOverdue reports whether the oldest running catch-up takes so long
-// that this process should offer its Leases to others. The limit is
-// failingLimit, or twice the duration of the last catch-up if that is longer,
-// so that a slow list can still complete. Nothing is overdue during a grace
-// period of failingLimit after catchUpTimes.informersDone.
+// catchUpHasStalled reports whether a catch-up takes so long that this process
+// should leave the Leases to others.
+func (c *Controller) catchUpHasStalled() bool {
+	if !c.catchUpIsOverdue() {
+		return false
+	}
+
+	// Progress is a reason to keep a Lease, or to take one that nobody holds. It is
+	// no reason to take one from another process: see the second rule above.
+	othersDoAllWork := !c.holdsLease() && !c.hasVacantLease()
+	if othersDoAllWork {
+		return true
+	}
+	return !c.catchUpIsMakingProgress()
+}
+
+// catchUpIsOverdue reports whether the oldest running catch-up has reached the
+// limit.
 func (c *Controller) catchUpIsOverdue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	starts := c.catchUps.starts
+	return len(starts) > 0 && time.Since(starts[0]) >= c.catchUps.limit()
+}
+
+// catchUpIsMakingProgress reports whether, within the last failingLimit, a
+// catch-up has got past step 2 or a list has made progress.
+func (c *Controller) catchUpIsMakingProgress() bool {
+	c.mu.Lock()
+	informersDone := c.catchUps.informersDone
+	c.mu.Unlock()
+
 	// A long list may have used up the limit, and the handlers still need time
-	// for its events. That is what the grace period is for.
-	if time.Since(c.catchUps.informersDone) < failingLimit {
-		return false
+	// for its events.
+	if time.Since(informersDone) < failingLimit {
+		return true
 	}
 
-	limit := max(failingLimit, 2*c.catchUps.lastDuration)
-	return len(c.catchUps.starts) > 0 && time.Since(c.catchUps.starts[0]) >= limit
+	return slices.ContainsFunc(c.distinctSources(), func(s *Source) bool {
+		return slices.ContainsFunc(s.Informer.Watches(), isMakingProgress)
+	})
+}
+
+// isMakingProgress reports whether a running list has delivered objects lately,
+// or a list has just ended. Lists that queue in the client's rate limiter show
+// their progress only by ending one after the other.
+func isMakingProgress(w informer.WatchStatus) bool {
+	switch w.Phase {
+	case reflector.PhaseStreaming, reflector.PhaseListing:
+		return time.Since(w.LastEvent) < failingLimit
+	case reflector.PhaseWatching:
+		return w.Reason == nil && time.Since(w.Since) < failingLimit
+	}
+	return false
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
 )
@@ -159,21 +158,15 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		tolerance = failingLimit
 	}
 
-	stalled := c.catchUpIsOverdue()
 	for _, s := range c.distinctSources() {
 		watches := s.Informer.Watches()
 		if at := s.indexOfBlocking(watches, tolerance); at >= 0 {
 			failing = append(failing, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, watches[at].Reason)
 		}
-
-		// A list that still delivers objects is slow, but has not stalled.
-		if slices.ContainsFunc(watches, isMakingProgress) {
-			stalled = false
-		}
 	}
 
-	if problem == nil && stalled {
+	if problem == nil && c.catchUpHasStalled() {
 		return c.stalledSources()
 	}
 	return failing, problem
@@ -219,19 +212,6 @@ func failsFor(w informer.WatchStatus, tolerance time.Duration) bool {
 		return false
 	}
 	return w.Reason.Type != watcherr.BadObject && time.Since(w.Failing) >= tolerance
-}
-
-// isMakingProgress reports whether a running list has delivered objects lately,
-// or a list has just ended. Lists that queue in the client's rate limiter show
-// their progress only by ending one after the other.
-func isMakingProgress(w informer.WatchStatus) bool {
-	switch w.Phase {
-	case reflector.PhaseStreaming, reflector.PhaseListing:
-		return time.Since(w.LastEvent) < failingLimit
-	case reflector.PhaseWatching:
-		return w.Reason == nil && time.Since(w.Since) < failingLimit
-	}
-	return false
 }
 
 // holdsLease reports whether the controller has a Term whose Lease has not been

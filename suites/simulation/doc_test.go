@@ -86,6 +86,9 @@
 //     the fault lasts (liveness_test.go). A stale cache is the deliberate
 //     exception.
 //
+// A second, smaller random test has lists that stay slow to the end, and demands
+// that the replicas stop moving their Leases and do the work (slowlists_test.go).
+//
 // A seed does not fix the order of goroutines, or the jitter of backoffs. So
 // SEED runs its seed up to 20 times, until it fails.
 //

@@ -1,0 +1,163 @@
+package controller_test
+
+import (
+	"net/http"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/replicas"
+)
+
+// These are the resources of the controller of a rig.ReplicaGroup.
+const (
+	primary   = "configmaps"
+	secondary = "secrets"
+)
+
+// hanging is the delay of a list that outlasts every test.
+const hanging = 24 * time.Hour
+
+// healthyNetwork is a flaky.Interceptor without faults.
+var healthyNetwork = http.RoundTripper.RoundTrip
+
+// forEachLayoutAndResource runs a test in virtual time for each way of dividing the
+// work, once with the primary resource and once with the secondary one.
+func forEachLayoutAndResource(t *testing.T, test func(t *testing.T, g *rig.ReplicaGroup, resource string)) {
+	for layout, options := range map[string]replicas.Options{
+		"one Lease":     {},
+		"shards":        {Shards: 4},
+		"divided cache": {Shards: 4, ByNamespace: true, DivideCache: true},
+	} {
+		for _, resource := range []string{primary, secondary} {
+			t.Run(layout+"/"+resource, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					test(t, rig.NewReplicaGroup(t, rig.New(t), options), resource)
+				})
+			})
+		}
+	}
+}
+
+func TestCatchUp_endsIfListsAreSlowFromTheStart(t *testing.T) {
+	forEachLayoutAndResource(t, func(_ *testing.T, g *rig.ReplicaGroup, resource string) {
+		var lists rig.ListDelays
+		lists.Set(resource, 40*time.Second)
+		for range 2 {
+			g.Start(lists.Intercept)
+			rig.Settle(4300 * time.Millisecond)
+		}
+
+		g.WantSettledWithin(7 * time.Minute)
+	})
+}
+
+func TestCatchUp_endsIfListsAreSlowAtAFailover(t *testing.T) {
+	forEachLayoutAndResource(t, func(t *testing.T, g *rig.ReplicaGroup, resource string) {
+		var lists rig.ListDelays
+		stopLeader := g.Start(lists.Intercept)
+		for range 2 {
+			rig.Settle(10300 * time.Millisecond)
+			g.Start(lists.Intercept)
+		}
+		rig.Settle(10 * time.Second)
+
+		lists.Set(resource, 27*time.Second)
+		rig.Must(t, stopLeader())
+		g.WantSettledWithin(5 * time.Minute)
+	})
+}
+
+func TestCatchUp_thatHangsGivesWayToAHealthyReplica(t *testing.T) {
+	forEachLayoutAndResource(t, func(t *testing.T, g *rig.ReplicaGroup, resource string) {
+		var lists rig.ListDelays
+		stopLeader := g.Start(healthyNetwork)
+		rig.Settle(time.Second)
+		g.Start(lists.Intercept)
+		rig.Settle(time.Minute)
+
+		// The second failover shows that the first hang has not raised the limit.
+		lists.Set(resource, hanging)
+		for range 2 {
+			rig.Must(t, stopLeader())
+			rig.Settle(time.Second)
+			stopLeader = g.Start(healthyNetwork)
+			g.WantSettledWithin(30 * time.Second)
+		}
+	})
+}
+
+func TestCatchUp_noticesAHangSoonAfterALongWaitForASecondaryKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := rig.NewReplicaGroup(t, rig.New(t), replicas.Options{})
+		var lists rig.ListDelays
+		stopLeader := g.Start(healthyNetwork)
+		rig.Settle(time.Second)
+		g.Start(lists.Intercept)
+		rig.Settle(time.Minute)
+
+		lists.Set(secondary, 100*time.Second)
+		rig.Must(t, stopLeader())
+		rig.Settle(time.Second)
+		stopLeader = g.Start(healthyNetwork)
+		g.WantSettledWithin(30 * time.Second)
+
+		// The limit is now 30 s, and not twice those 100 s.
+		lists.Set(primary, hanging)
+		rig.Must(t, stopLeader())
+		rig.Settle(time.Second)
+		g.Start(healthyNetwork)
+		g.WantSettledWithin(35 * time.Second)
+	})
+}
+
+// beginLongCatchUp lets a standby take over from a leader. Its list delivers an
+// object every few seconds, and takes minutes.
+func beginLongCatchUp(t *testing.T, standbys int) rig.Rig {
+	w := rig.New(t)
+	rig.CreateMany(t, w, "default", "m", 50)
+	leader := startReplica(t, w, 1, "", rig.Idle)
+	for range standbys {
+		startReplica(t, w, 1, "", rig.Idle)
+	}
+
+	w.Inject(harktest.Fault{Resource: primary, BytesPerSecond: 50})
+	rig.Must(t, leader.stop())
+	rig.Settle(time.Second)
+	return w
+}
+
+func onlyLease(t *testing.T, w rig.Rig) coordinationv1.LeaseSpec {
+	t.Helper()
+	leases, err := harktest.List[*coordinationv1.Lease](w.Server, "default")
+	rig.Must(t, err)
+	return leases[0].Spec
+}
+
+func TestCatchUp_thatMakesProgressKeepsItsLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := beginLongCatchUp(t, 2)
+		acquired := onlyLease(t, w).AcquireTime
+
+		rig.Settle(time.Minute)
+		rig.WantEqual(t, onlyLease(t, w).AcquireTime, acquired)
+	})
+}
+
+func TestCatchUp_thatMakesProgressTakesAVacantLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := beginLongCatchUp(t, 1)
+		lift := w.Inject(harktest.Fault{Resource: "leases", Code: http.StatusInternalServerError})
+		rig.Settle(20 * time.Second)
+		lift()
+
+		rig.Settle(10 * time.Second)
+		if age := time.Since(onlyLease(t, w).RenewTime.Time); age > 5*time.Second {
+			t.Errorf("the Lease was renewed %v ago; want the only replica to hold it again", age)
+		}
+	})
+}
