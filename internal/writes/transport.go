@@ -10,6 +10,7 @@ package writes
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -302,8 +303,13 @@ func mayHaveBeenStored(response *http.Response) bool {
 }
 
 // mayHaveArrived reports whether a request that has failed with err may have
-// reached the server. Only a failure to connect rules that out.
+// reached the server. Only a failure to connect rules that out, which includes a
+// TLS handshake in which the client has refused the server's certificate.
 func mayHaveArrived(err error) bool {
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return false
+	}
+
 	network, ok := errors.AsType[*net.OpError](err)
 	couldNotConnect := ok && network.Op == "dial"
 	return !couldNotConnect
