@@ -28,9 +28,9 @@ const minLoadInterval = time.Second
 // it returns.
 //
 // If load returns other credentials for the same server, requests use these
-// from then on, and the failed request is repeated unless it has a body.
-// Requests whose Authorization header comes neither from config nor from its
-// token file are left alone.
+// from then on, and the failed request is repeated once, unless it has a body
+// that Request.GetBody cannot supply again. Requests whose Authorization header
+// comes neither from config nor from its token file are left alone.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -69,6 +69,10 @@ type renewingTransport struct {
 type authenticatedTransport struct {
 	config    *rest.Config
 	transport http.RoundTripper
+
+	// isRenewed is false only for the original config. Comparing transport with
+	// the original one cannot tell that, because it panics for a func type.
+	isRenewed bool
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -86,18 +90,42 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return response, err
 	}
 
-	// The first try has consumed the body, so such a request cannot be repeated.
-	// Renew all the same, for the requests that follow.
+	// Renew even if this request cannot be repeated, for those that follow.
 	next := t.renew(used)
-	hasBody := r.Body != nil && r.Body != http.NoBody
-	if next == used || hasBody {
+	if next == used {
 		return response, err
 	}
 
-	if err == nil {
+	// The server has not acted on the request, so even a write is safe to repeat.
+	// Leaving that to the caller is not enough: it may make a new client for each
+	// try, and every new client begins with the original credentials.
+	again, ok := rewind(r)
+	if !ok {
+		return response, err
+	}
+	if err == nil && response.Body != nil {
 		_ = response.Body.Close()
 	}
-	return t.send(next, r)
+	return t.send(next, again)
+}
+
+// rewind returns a request like r, which has been sent, with a body that is still
+// unread. ok is false if the body is not available a second time.
+func rewind(r *http.Request) (again *http.Request, ok bool) {
+	if r.Body == nil || r.Body == http.NoBody {
+		return r, true
+	}
+	if r.GetBody == nil {
+		return nil, false
+	}
+
+	body, err := r.GetBody()
+	if err != nil {
+		return nil, false
+	}
+	again = r.Clone(r.Context())
+	again.Body = body
+	return again, true
 }
 
 // isAuthOrCertFailure reports whether the server has refused the client's
@@ -115,7 +143,7 @@ func isAuthOrCertFailure(response *http.Response, err error) bool {
 func (t *renewingTransport) send(
 	via *authenticatedTransport, r *http.Request,
 ) (*http.Response, error) {
-	if via.transport != t.base {
+	if via.isRenewed {
 		// Remove the old header, or the new transport would not set its own.
 		r = r.Clone(r.Context())
 		r.Header.Del("Authorization")
@@ -158,7 +186,7 @@ func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticate
 	// If the new credentials are unusable, the old ones stay, and the caller
 	// again gets the server's refusal.
 	if next, err := t.transportFor(config); err == nil {
-		t.current = &authenticatedTransport{config: config, transport: next}
+		t.current = &authenticatedTransport{config: config, transport: next, isRenewed: true}
 	}
 	return t.current
 }

@@ -13,6 +13,7 @@ import (
 	"math/big"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,6 +22,8 @@ import (
 	"go.uber.org/goleak"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // server answers 401 unless the Authorization header equals accepts.
@@ -121,7 +124,7 @@ func TestCredentials_followTheLoadedConfiguration(t *testing.T) {
 			name:   "request with a body",
 			loaded: token("server.test", "new"),
 			method: "POST",
-			codes:  [2]int{401, 200},
+			codes:  [2]int{200, 200},
 		},
 		{
 			name:   "another server",
@@ -152,6 +155,69 @@ func TestCredentials_followTheLoadedConfiguration(t *testing.T) {
 				do(tc.method, tc.authorization),
 			}; codes != tc.codes {
 				t.Errorf("answers %v; want %v", codes, tc.codes)
+			}
+		})
+	}
+}
+
+// roundTripperFunc has a type whose values panic if they are compared.
+type roundTripperFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func TestCredentials_repeatARefusedWriteAtMostOnce(t *testing.T) {
+	copyBody := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("body")), nil }
+	loseBody := func() (io.ReadCloser, error) { return nil, errors.New("gone") }
+	for name, tc := range map[string]struct {
+		loaded  string
+		getBody func() (io.ReadCloser, error)
+		sent    []string // the token and the body of each request
+		code    int
+	}{
+		"new token":           {"new", copyBody, []string{"old body", "new body"}, 200},
+		"new but wrong token": {"wrong", copyBody, []string{"old body", "wrong body"}, 401},
+		"same token":          {"old", copyBody, []string{"old body"}, 401},
+		"no GetBody":          {"new", nil, []string{"old body"}, 401},
+		"failing GetBody":     {"new", loseBody, []string{"old body"}, 401},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var sent []string
+			config := &rest.Config{Host: "server.test", BearerToken: "old"}
+			config.Transport = roundTripperFunc(func(r *http.Request) (*http.Response, error) {
+				token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
+				sent = append(sent, token+" "+string(must.Get(io.ReadAll(r.Body))))
+
+				// http.Client accepts a response without a Body, so a transport may omit it.
+				if token != "new" {
+					return &http.Response{StatusCode: http.StatusUnauthorized}, nil
+				}
+				return &http.Response{StatusCode: http.StatusOK}, nil
+			})
+			Credentials(config, func() (*rest.Config, error) {
+				return &rest.Config{Host: "server.test", BearerToken: tc.loaded}, nil
+			})
+			client := must.Get(rest.HTTPClientFor(config))
+
+			post := func() int {
+				request := must.Get(http.NewRequestWithContext(t.Context(),
+					http.MethodPost, "http://server.test/", strings.NewReader("body")))
+				request.GetBody = tc.getBody
+				response, err := client.Do(request)
+				if err != nil {
+					t.Fatal(err)
+				}
+				_ = response.Body.Close()
+				return response.StatusCode
+			}
+			if code := post(); code != tc.code || !slices.Equal(sent, tc.sent) {
+				t.Errorf("sent %q and got %d; want %q and %d", sent, code, tc.sent, tc.code)
+			}
+
+			// The renewal serves the next request, even if this one was not repeated.
+			sent = nil
+			post()
+			if want := []string{tc.loaded + " body"}; !slices.Equal(sent, want) {
+				t.Errorf("the next write sent %q; want %q", sent, want)
 			}
 		})
 	}
