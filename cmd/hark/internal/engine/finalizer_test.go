@@ -2,7 +2,9 @@ package engine
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"runtime"
 	"strings"
 	"testing"
@@ -294,4 +296,75 @@ func TestEngine_runsALaterDeletionBehindAFailingOne(t *testing.T) {
 			t.Errorf("the last run is for object %s; want 2", last)
 		}
 	})
+}
+
+var errRefused = errors.New("the name is not safe")
+
+// refusing returns the settings and the program of a command that refuses every name.
+func refusing(on ...watch.EventType) (settings, func(context.Context, *hook.Request) (hook.Result, error)) {
+	s := settings{
+		On:       map[watch.EventType]bool{},
+		MaxTries: 3,
+		CheckKey: func(hook.Key) error { return errRefused },
+	}
+	for _, eventType := range on {
+		s.On[eventType] = true
+	}
+	return s, func(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errRefused }
+}
+
+func TestRefusedName_staysParkedAfterItsDeletion(t *testing.T) {
+	failLookups := func(code, lookups int) func(selecting) {
+		return func(f selecting) {
+			times := 2 * lookups // a lookup asks for the metadata, and then for the whole object
+			f.server.Inject(harktest.Fault{Verb: "list", Resource: "configmaps", Code: code, Times: times})
+		}
+	}
+	preparations := map[string]func(selecting){
+		"selected":         func(selecting) {},
+		"unselected":       func(f selecting) { f.change("a", unselect) },
+		"one lookup fails": failLookups(http.StatusBadRequest, 1),
+		"one lookup waits": failLookups(http.StatusServiceUnavailable, 1),
+		"all lookups fail": failLookups(http.StatusBadRequest, 0),
+	}
+	for _, on := range [][]watch.EventType{
+		{watch.EventAdded},
+		{watch.EventDeleted},
+		{hook.Unselected},
+		{watch.EventAdded, watch.EventModified, watch.EventDeleted, hook.Unselected},
+	} {
+		for name, prepare := range preparations {
+			t.Run(fmt.Sprint(on, "/", name), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s, work := refusing(on...)
+					f := beginFinalized(t, s, work, "a")
+
+					prepare(f)
+					f.do(f.server.Delete(t.Context(), selectedMap("a")))
+					time.Sleep(time.Minute)
+
+					got := f.end()
+					if got.Undone() != 1 || got.Parked() != 1 || got.ParkedKeys[0].Error != errRefused.Error() {
+						t.Errorf("summary %+v; want one object that is parked for its name", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestRefusedName_withoutAFinalizerCountsOnlyASelectedDeletion(t *testing.T) {
+	for second, wantParked := range map[watch.EventType]int{watch.EventDeleted: 1, watch.EventModified: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			s, work := refusing(watch.EventAdded, second)
+			f := beginSelecting(t, s, work, selectedMap("a"))
+			time.Sleep(time.Minute)
+
+			f.do(f.server.Delete(t.Context(), selectedMap("a")))
+			time.Sleep(time.Minute)
+			if got := f.end(); got.Parked() != wantParked || got.Undone() != wantParked {
+				t.Errorf("on ADDED and %s: summary %+v; want %d parked", second, got, wantParked)
+			}
+		})
+	}
 }

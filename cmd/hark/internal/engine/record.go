@@ -72,8 +72,14 @@ func (inst *instance) setResult(r *controller.Reconcile) {
 // recordRun updates the instance of a run that has ended. The caller holds mu.
 func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	inst := ended.instance
-	inst.setResult(r)
-	inst.requestFailed = false
+
+	// The program cannot run for a refused object, so that failure stays until
+	// countRemoved finds it. At most, this run has asked the server why the object
+	// left the cache.
+	if !e.isRefused(box, inst) {
+		inst.setResult(r)
+		inst.requestFailed = false
+	}
 
 	// If the object has left the cache during the run, and the program does not
 	// run for that removal, there is nothing left to retry or requeue.

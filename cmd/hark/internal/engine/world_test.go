@@ -91,6 +91,7 @@ type settings struct {
 	Pace                                         workqueue.Pace
 	Finalizer, LaneLabel                         string
 	FormerFinalizers                             []string
+	CheckKey                                     func(hook.Key) error
 	Replicas                                     *election.Elector
 	Lane                                         func(controller.Key) string
 	// WrapContext returns the engine's context for that of the Elector. It may be nil.
@@ -126,6 +127,7 @@ func (s settings) options() Options {
 		EdgeTriggered:    !s.On[watch.EventAdded],
 		Finalizer:        s.Finalizer,
 		FormerFinalizers: s.FormerFinalizers,
+		CheckKey:         s.CheckKey,
 		On:               s.On,
 		When:             s.When,
 		State:            s.State,

@@ -96,7 +96,9 @@ type roleCluster struct{ *cluster }
 const refusedName = "view only"
 
 func newRole(name string, finalizers ...string) *rbacv1.Role {
-	return &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Finalizers: finalizers}}
+	return &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "default", Name: name, Labels: map[string]string{"a": "b"}, Finalizers: finalizers,
+	}}
 }
 
 func newRoleCluster(t *testing.T, finalizers ...string) roleCluster {
@@ -152,12 +154,17 @@ func TestFinalizer_isNotAddedToAnObjectWithARefusedName(t *testing.T) {
 }
 
 func TestFinalizer_reportsARefusedNameOnceAndCountsItsDeletion(t *testing.T) {
-	t.Run("gone", func(t *testing.T) { checkRefusedDeletion(t, newRoleCluster(t)) })
-	t.Run("terminating", func(t *testing.T) { checkRefusedDeletion(t, newRoleCluster(t, "example.com/other")) })
+	t.Run("gone", func(t *testing.T) { checkRefusedDeletion(t, newRoleCluster(t), "") })
+	t.Run("with unselect", func(t *testing.T) {
+		checkRefusedDeletion(t, newRoleCluster(t), "-l a=b --on=add,update,delete,unselect")
+	})
+	t.Run("terminating", func(t *testing.T) {
+		checkRefusedDeletion(t, newRoleCluster(t, "example.com/other"), "")
+	})
 }
 
-func checkRefusedDeletion(t *testing.T, c roleCluster) {
-	words := strings.Fields("roles --resync=1s --workers=1" + finalizerFlag + "--")
+func checkRefusedDeletion(t *testing.T, c roleCluster, flags string) {
+	words := strings.Fields("roles --resync=1s --workers=1" + finalizerFlag + flags + " --")
 	hark := c.run(append(words, program(t, "last-argument"), "{name}")...)
 	waitUntil(t, "two resyncs", func() bool { return strings.Count(hark.out.String(), "| plain") > 2 })
 	if strings.Count(hark.err.String(), "is not safe") != 1 {
