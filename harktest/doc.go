@@ -37,6 +37,11 @@
 // PersistentVolumeClaims, Secrets, namespaces and nodes get their defaults.
 // Services get only the common ones, and most other kinds none.
 //
+// As on a real server, a Job or a ReplicationController that is deleted without a
+// propagation policy orphans its pods. It gets the finalizer "orphan", and stays
+// until the garbage collector of [Options].Story removes that. To delete the pods
+// too, ask for the policy Background.
+//
 // To test error handling, use [Server.Inject], which makes requests and watches
 // fail as they do in a real cluster. [Server.Compact], [Server.Restart] and
 // [Server.GoDown] do the same for the whole server. [Server.Requests] lists the

@@ -163,8 +163,9 @@ func (s *Server) Patch(
 
 // Delete deletes the object named by obj. At most one value of options is
 // allowed. Without one, the API's defaults apply: a pod on a node gets its
-// grace period. Delete returns errors as Create does, such as NotFound, or
-// Conflict for a failed precondition.
+// grace period, and a Job or a ReplicationController orphans its pods. Delete
+// returns errors as Create does, such as NotFound, or Conflict for a failed
+// precondition.
 //
 // A pod without a grace period is removed with a single event. In this, Delete
 // differs from a client's request, which first marks the pod as deleted, as on

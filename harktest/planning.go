@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/history"
@@ -126,7 +127,7 @@ func plansForSteps(s *Scenario, reference *trial) (plans []plan) {
 }
 
 // deletesOwner reports whether, in a step, the user deletes an object that has
-// had children.
+// had children, and does not orphan them.
 func deletesOwner(changes []history.Change, step int) bool {
 	isOwner := map[types.UID]bool{}
 	for _, c := range changes {
@@ -137,11 +138,17 @@ func deletesOwner(changes []history.Change, step int) bool {
 		}
 
 		isDeletionInStep := c.Step == step && c.IsDeletionByUser()
-		if isDeletionInStep && isOwner[c.Old.Meta().GetUID()] {
+		if isDeletionInStep && isOwner[c.Old.Meta().GetUID()] && !orphansChildren(&c) {
 			return true
 		}
 	}
 	return false
+}
+
+// orphansChildren reports whether a deletion has the propagation policy Orphan.
+func orphansChildren(deletion *history.Change) bool {
+	return deletion.New != nil &&
+		slices.Contains(deletion.New.Meta().GetFinalizers(), metav1.FinalizerOrphanDependents)
 }
 
 // earlyDeletions returns shortened scenarios, in which a creation is followed

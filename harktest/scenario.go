@@ -100,7 +100,8 @@ func ChangeStep[T Object](name string, object T, change func(T)) Step {
 	}
 }
 
-// DeleteStep returns a step that deletes an object.
+// DeleteStep returns a step that deletes an object, as [Server.Delete] does
+// without options. So a Job leaves its pods behind, unlike with kubectl delete.
 func DeleteStep(object Object) Step {
 	return Step{
 		Name: "delete " + nameOf(object),

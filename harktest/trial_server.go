@@ -162,9 +162,9 @@ func isBookkeeping(resource string) bool {
 }
 
 // choosePropagation injects the fault foreground. If the run's plan has that
-// fault in the current step, it turns the step's deletions into foreground
-// deletions, except those that ask for a policy other than the default. It is
-// the hook service.Options.BeforeDelete.
+// fault in the current step, it turns the step's background deletions into
+// foreground deletions, which remove the same objects in the end. It is the hook
+// service.Options.BeforeDelete.
 func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
 	if r.plan.fault != foreground || t.Author != service.User {
 		return
@@ -174,15 +174,20 @@ func (r *trial) choosePropagation(t service.Target, o *metav1.DeleteOptions) {
 	isOfThePlan := r.inStep && r.step == r.plan.step
 	r.mu.Unlock()
 
-	if isOfThePlan && hasDefaultPropagation(o) {
+	if isOfThePlan && deletesInBackground(t, o) {
 		o.PropagationPolicy = new(metav1.DeletePropagationForeground)
 		r.recordFault()
 	}
 }
 
-func hasDefaultPropagation(o *metav1.DeleteOptions) bool {
+// deletesInBackground reports whether a deletion has the propagationPolicy
+// Background, by request or by default.
+func deletesInBackground(t service.Target, o *metav1.DeleteOptions) bool {
 	if o.OrphanDependents != nil { //nolint:staticcheck // the server still accepts it
 		return false
 	}
-	return o.PropagationPolicy == nil || *o.PropagationPolicy == metav1.DeletePropagationBackground
+	if o.PropagationPolicy == nil {
+		return !t.Kind.OrphansByDefault
+	}
+	return *o.PropagationPolicy == metav1.DeletePropagationBackground
 }

@@ -155,6 +155,8 @@ func (h *Handler) serveDelete(
 	if err != nil {
 		return err
 	}
+
+	warnOfOrphans(w, t.Kind, options)
 	stored, gone, err := h.service.Delete(t, options, removalDelay(r, faults))
 	if err != nil {
 		return err
@@ -172,6 +174,14 @@ func (h *Handler) serveDelete(
 			UID:   stored.Meta().GetUID(),
 		},
 	})
+}
+
+// warnOfOrphans adds the kind's OrphanWarning to the response, if a deletion names
+// no propagation policy.
+func warnOfOrphans(w http.ResponseWriter, k *kind.Kind, o metav1.DeleteOptions) {
+	if _, hasPolicy := service.RequestedPropagation(o); !hasPolicy && k.OrphanWarning != "" {
+		newWarningFunc(w)(k.OrphanWarning)
+	}
 }
 
 // deleteReturnsObject reports whether the response to a completed deletion is
@@ -203,6 +213,7 @@ func (h *Handler) serveDeleteCollection(
 		return err
 	}
 
+	warnOfOrphans(w, t.Kind, options)
 	list, err := h.service.DeleteCollection(t, selection, options, removalDelay(r, faults))
 	if err != nil {
 		return err

@@ -52,6 +52,7 @@ type builtinEntry struct {
 	//	status, scale  has that subresource
 	//	gen            has a generation
 	//	all, ext       is in the category "all" or "api-extensions"
+	//	orphan         has the default propagation policy Orphan
 	//	nocollection   does not support deletecollection
 	//	create         supports only create
 	features string
@@ -78,7 +79,7 @@ var builtinTable = []groupEntries{
 		{&corev1.PersistentVolume{}, "persistentvolumes pv", "cluster status"},
 		{&corev1.Pod{}, "pods po", "status all gen"},
 		{&corev1.PodTemplate{}, "podtemplates", "gen"},
-		{&corev1.ReplicationController{}, "replicationcontrollers rc", "status scale all gen"},
+		{&corev1.ReplicationController{}, "replicationcontrollers rc", "status scale all gen orphan"},
 		{&corev1.ResourceQuota{}, "resourcequotas quota", "status"},
 		{&corev1.Secret{}, "secrets", ""},
 		{&corev1.ServiceAccount{}, "serviceaccounts sa", ""},
@@ -112,7 +113,7 @@ var builtinTable = []groupEntries{
 	}},
 	{"batch", "v1", []builtinEntry{
 		{&batchv1.CronJob{}, "cronjobs cj", "status all gen"},
-		{&batchv1.Job{}, "jobs", "status all gen"},
+		{&batchv1.Job{}, "jobs", "status all gen orphan"},
 	}},
 	{"certificates.k8s.io", "v1", []builtinEntry{
 		{
@@ -292,6 +293,8 @@ func (k *Kind) enableFeature(feature string) {
 		k.Categories = append(k.Categories, "all")
 	case "ext":
 		k.Categories = append(k.Categories, "api-extensions")
+	case "orphan":
+		k.OrphansByDefault = true
 	case "create":
 		k.Verbs = []string{"create"}
 	case "nocollection":
@@ -313,6 +316,10 @@ func (k *Kind) addUniqueFeatures() {
 		}
 	case "endpoints":
 		k.Warning = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"
+	case "jobs.batch":
+		k.OrphanWarning = "child pods are preserved by default when jobs are deleted; " +
+			"set propagationPolicy=Background to remove them " +
+			"or set propagationPolicy=Orphan to suppress this warning"
 	case "namespaces":
 		k.Extra = []Subresource{
 			{Name: "finalize", GVK: k.GVK, Verbs: []string{"update"}},

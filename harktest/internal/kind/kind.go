@@ -33,6 +33,12 @@ type Kind struct {
 	// example because it is deprecated.
 	Warning string
 
+	// OrphansByDefault is true if a deletion without a propagation policy keeps the
+	// object's dependents. For most kinds, the default is Background.
+	OrphansByDefault bool
+	// OrphanWarning, if not empty, is sent to the clients that rely on that default.
+	OrphanWarning string
+
 	// Status is true if there is a status subresource. The main resource then
 	// ignores changes of the status, and the subresource those of the spec.
 	Status bool

@@ -116,7 +116,7 @@ func (s *Service) tryDelete(
 	}
 
 	// markForDeletion changes next in place, which is safe until it is stored.
-	switch markForDeletion(next.Object(), d) {
+	switch markForDeletion(t.Kind, next.Object(), d) {
 	case leaveUnchanged:
 		return old, false, nil
 	case storeMarked:

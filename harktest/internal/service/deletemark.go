@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
+
+	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
 // This file decides whether Delete removes an object or only marks it. An
@@ -29,7 +31,7 @@ const (
 // markForDeletion returns what to do with obj. It also changes obj as the
 // request calls for: it sets the finalizers of the propagation policy, and the
 // deletionTimestamp and grace period if obj is to be stored as marked.
-func markForDeletion(obj runtime.Object, d deleteRequest) deletionAction {
+func markForDeletion(k *kind.Kind, obj runtime.Object, d deleteRequest) deletionAction {
 	m := metadataOf(obj)
 
 	// Only a shorter grace period changes a graceful deletion that is under way.
@@ -42,7 +44,7 @@ func markForDeletion(obj runtime.Object, d deleteRequest) deletionAction {
 
 	// The propagation policy may add or remove a finalizer, so it comes before
 	// the choice between marking and removing.
-	m.SetFinalizers(propagationFinalizers(m, d.options))
+	m.SetFinalizers(propagationFinalizers(k, m, d.options))
 	mustWait := seconds != 0 || len(m.GetFinalizers()) > 0 || waitsForContentDeletion(obj)
 
 	switch {
@@ -179,16 +181,18 @@ func bumpGenerationIfUnmarked(m metav1.Object) {
 // propagationFinalizers returns the finalizers that an object should have under
 // the propagation policy of a request. The policies Foreground and Orphan each
 // have a finalizer, which the garbage collector removes when it is done.
-func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
-	policy, ok := propagationPolicy(o)
-	if !ok {
-		return m.GetFinalizers()
+func propagationFinalizers(k *kind.Kind, m metav1.Object, o metav1.DeleteOptions) []string {
+	policy, isRequested := RequestedPropagation(o)
+	if !isRequested {
+		// A policy that the object has already takes precedence over the default.
+		if HasPropagationFinalizer(m) || !k.OrphansByDefault {
+			return m.GetFinalizers()
+		}
+		policy = metav1.DeletePropagationOrphan
 	}
 
 	// The policy replaces that of an earlier request.
-	finalizers := slices.DeleteFunc(slices.Clone(m.GetFinalizers()), func(f string) bool {
-		return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
-	})
+	finalizers := slices.DeleteFunc(slices.Clone(m.GetFinalizers()), isPropagationFinalizer)
 	switch policy {
 	case metav1.DeletePropagationForeground:
 		finalizers = append(finalizers, metav1.FinalizerDeleteDependents)
@@ -204,9 +208,19 @@ func propagationFinalizers(m metav1.Object, o metav1.DeleteOptions) []string {
 	return finalizers
 }
 
-// propagationPolicy returns the policy of a request, and whether it has one.
+// HasPropagationFinalizer reports whether an object has the finalizer of the
+// policy Foreground or Orphan. A deletion without a policy then follows that one.
+func HasPropagationFinalizer(m metav1.Object) bool {
+	return slices.ContainsFunc(m.GetFinalizers(), isPropagationFinalizer)
+}
+
+func isPropagationFinalizer(f string) bool {
+	return f == metav1.FinalizerDeleteDependents || f == metav1.FinalizerOrphanDependents
+}
+
+// RequestedPropagation returns the policy of a request, and whether it has one.
 // OrphanDependents is deprecated, but a real server still reads it.
-func propagationPolicy(o metav1.DeleteOptions) (metav1.DeletionPropagation, bool) {
+func RequestedPropagation(o metav1.DeleteOptions) (metav1.DeletionPropagation, bool) {
 	switch {
 	case o.PropagationPolicy != nil:
 		return *o.PropagationPolicy, true

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/gocampus/hark/harktest/internal/service"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -181,6 +182,9 @@ func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
 			return
 		}
 		options.PropagationPolicy = new(metav1.DeletePropagationForeground)
+	case !service.HasPropagationFinalizer(obj):
+		// Without a policy, a job would orphan its pods.
+		options.PropagationPolicy = new(metav1.DeletePropagationBackground)
 	}
 	s.recordWrite(s.cluster.Delete(ref, options))
 }

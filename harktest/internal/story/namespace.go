@@ -48,9 +48,11 @@ func (s *Story) reconcileNamespace(ref Ref) time.Duration {
 // deleteContents deletes all objects in a namespace, and returns how many still
 // exist afterwards.
 func (s *Story) deleteContents(namespace string) (left int) {
+	// Without a policy, a job would orphan its pods.
+	options := metav1.DeleteOptions{PropagationPolicy: new(metav1.DeletePropagationBackground)}
 	for _, resource := range s.cluster.Resources() {
 		for _, ref := range s.cluster.List(resource, namespace) {
-			s.recordWrite(s.cluster.Delete(ref, metav1.DeleteOptions{}))
+			s.recordWrite(s.cluster.Delete(ref, options))
 		}
 		left += len(s.cluster.List(resource, namespace))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -143,7 +144,13 @@ func (s *Story) allocatePodIP() string {
 	return fmt.Sprintf("10.244.%d.%d", s.lastPodIP>>8, s.lastPodIP&0xff)
 }
 
+// belongsToJob reports whether a job has created a pod. The label shows that even
+// for an orphan, but the pods of a job with a manual selector lack it.
 func belongsToJob(pod *corev1.Pod) bool {
+	if metav1.HasLabel(pod.ObjectMeta, batchv1.JobNameLabel) {
+		return true
+	}
+
 	owner := metav1.GetControllerOf(pod)
 	return owner != nil && schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind) == jobKind
 }
