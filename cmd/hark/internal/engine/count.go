@@ -33,14 +33,8 @@ func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 		return
 	}
 
-	// The program has missed this deletion, so the summary must not forget it.
-	if e.isRefused(box, inst) {
-		e.abandonRemoved(k, inst)
-		return
-	}
-
-	// Any other failure only matters while its object exists. That is still
-	// possible if the object has merely left the selectors.
+	// A failure only matters while its object exists. That is still possible if
+	// the object has merely left the selectors.
 	mayExist := box.selectsByContent() && inst.absence != telemetry.Deleted
 	if !mayExist {
 		return
@@ -77,6 +71,7 @@ const maxAbandoned = 1000
 //   - an object leaves the selectors after a failure
 //   - a namespace or a Lease is given up with work that would be lost
 //   - an object disappears before its cleanup has succeeded
+//   - an object is deleted that got no finalizer, because its name is refused
 //
 // Only the newest maxAbandoned entries are kept, and older ones are merely
 // counted. The caller holds mu.

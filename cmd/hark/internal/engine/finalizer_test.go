@@ -17,8 +17,10 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
@@ -313,19 +315,32 @@ func refusing(on ...watch.EventType) (settings, func(context.Context, *hook.Requ
 	return s, func(context.Context, *hook.Request) (hook.Result, error) { return hook.Result{}, errRefused }
 }
 
-func TestRefusedName_staysParkedAfterItsDeletion(t *testing.T) {
-	failLookups := func(code, lookups int) func(selecting) {
-		return func(f selecting) {
-			times := 2 * lookups // a lookup asks for the metadata, and then for the whole object
-			f.server.Inject(harktest.Fault{Verb: "list", Resource: "configmaps", Code: code, Times: times})
-		}
+func TestRefusedName_countsAsAbandonedAfterItsDeletion(t *testing.T) {
+	remove := func(f selecting) { f.do(f.server.Delete(f.t.Context(), selectedMap("a"))) }
+	terminate := func(f selecting) {
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = []string{"example.com/other"} })
+		remove(f)
 	}
-	preparations := map[string]func(selecting){
-		"selected":         func(selecting) {},
-		"unselected":       func(f selecting) { f.change("a", unselect) },
-		"one lookup fails": failLookups(http.StatusBadRequest, 1),
-		"one lookup waits": failLookups(http.StatusServiceUnavailable, 1),
-		"all lookups fail": failLookups(http.StatusBadRequest, 0),
+	deletions := map[string]func(selecting){
+		"gone":        remove,
+		"terminating": terminate,
+		"terminating, then gone": func(f selecting) {
+			terminate(f)
+			f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
+		},
+		"unselected first": func(f selecting) {
+			f.change("a", unselect)
+			remove(f)
+		},
+		"unselected and back": func(f selecting) {
+			f.change("a", unselect)
+			f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
+			remove(f)
+		},
+		"while lookups fail": func(f selecting) {
+			f.server.Inject(harktest.Fault{Verb: "list", Code: http.StatusServiceUnavailable, Times: 2})
+			remove(f)
+		},
 	}
 	for _, on := range [][]watch.EventType{
 		{watch.EventAdded},
@@ -333,23 +348,71 @@ func TestRefusedName_staysParkedAfterItsDeletion(t *testing.T) {
 		{hook.Unselected},
 		{watch.EventAdded, watch.EventModified, watch.EventDeleted, hook.Unselected},
 	} {
-		for name, prepare := range preparations {
+		for name, deletion := range deletions {
 			t.Run(fmt.Sprint(on, "/", name), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s, work := refusing(on...)
 					f := beginFinalized(t, s, work, "a")
-
-					prepare(f)
-					f.do(f.server.Delete(t.Context(), selectedMap("a")))
-					time.Sleep(time.Minute)
-
-					got := f.end()
-					if got.Undone() != 1 || got.Parked() != 1 || got.ParkedKeys[0].Error != errRefused.Error() {
-						t.Errorf("summary %+v; want one object that is parked for its name", got)
-					}
+					deletion(f)
+					f.wantOneMissedDeletion()
 				})
 			})
 		}
+	}
+}
+
+func TestRefusedName_countsEvenIfNoWorkerHasSeenIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, work := refusing(watch.EventAdded)
+		s.Debounce = 10 * time.Second
+		f := beginFinalized(t, s, work)
+
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		time.Sleep(time.Second)
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		f.wantOneMissedDeletion()
+	})
+}
+
+func TestRefusedName_countsOnlyOnTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		rig.Must(t, server.Create(t.Context(), selectedMap("a")))
+		start := func() selecting {
+			s, work := refusing(watch.EventAdded)
+			s.Finalizer = "example.com/f"
+			s.Replicas = must.Get(election.New(rig.Connect(t, server.Config()),
+				election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet}))
+			f := selecting{world: begin(t, s, work), server: server}
+			f.addSource()
+			time.Sleep(time.Minute)
+			return f
+		}
+		leader := start()
+		standby := start()
+
+		// While the object lives, the next leader can still report it.
+		leader.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"a": "b"} })
+		if got := leader.engine.Summary(); got.Parked() != 1 || got.Abandoned != 0 {
+			t.Errorf("before the deletion: summary %+v; want 1 parked, and none abandoned", got)
+		}
+
+		rig.Must(t, server.Delete(t.Context(), selectedMap("a")))
+		leader.wantOneMissedDeletion()
+		if got := standby.end(); got.Undone() != 0 {
+			t.Errorf("the standby has the summary %+v; want nothing undone", got)
+		}
+	})
+}
+
+// wantOneMissedDeletion ends the engine after a minute, and checks its summary. With
+// leader election, only abandoned work fails the command.
+func (f selecting) wantOneMissedDeletion() {
+	f.t.Helper()
+	time.Sleep(time.Minute)
+	got := f.end()
+	if got.Undone() != 1 || got.Abandoned != 1 || got.ParkedKeys[0].Error != errRefused.Error() {
+		f.t.Errorf("summary %+v; want one object that was abandoned for its name", got)
 	}
 }
 
@@ -359,6 +422,9 @@ func TestRefusedName_withoutAFinalizerCountsOnlyASelectedDeletion(t *testing.T) 
 			s, work := refusing(watch.EventAdded, second)
 			f := beginSelecting(t, s, work, selectedMap("a"))
 			time.Sleep(time.Minute)
+			if got := f.engine.Summary(); got.Parked() != 1 {
+				t.Fatalf("before the deletion: summary %+v; want 1 parked", got)
+			}
 
 			f.do(f.server.Delete(t.Context(), selectedMap("a")))
 			time.Sleep(time.Minute)
@@ -367,4 +433,28 @@ func TestRefusedName_withoutAFinalizerCountsOnlyASelectedDeletion(t *testing.T) 
 			}
 		})
 	}
+}
+
+func TestRefusedName_withOnceCountsOnlyTheObjectsOfTheFirstList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := refusing(watch.EventAdded)
+		s.Once = true
+		s.Workers = 2
+		s.CheckKey = func(k hook.Key) error {
+			if k.Name == "slow" {
+				return nil
+			}
+			return errRefused
+		}
+		keepRunning := func(context.Context, *hook.Request) (hook.Result, error) {
+			time.Sleep(90 * time.Second)
+			return hook.Result{}, nil
+		}
+		f := beginFinalized(t, s, keepRunning, "a", "slow")
+
+		f.do(f.server.Create(t.Context(), selectedMap("late")))
+		f.do(f.server.Delete(t.Context(), selectedMap("late")))
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		f.wantOneMissedDeletion()
+	})
 }

@@ -101,6 +101,12 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 	isLate := e.options.Once && chans.IsClosed(e.synced) && !d.isScopeChange()
 	d.wanted = d.passesFilters && isResponsible && !isLate
 
+	// If this process has reported a failure, even a late deletion must not erase it.
+	hasFailed := box.present != nil && box.present.hasFailed()
+	if hasFailed || (isResponsible && !isLate) {
+		e.countMissedCleanup(box, d)
+	}
+
 	if d.event.New == nil {
 		d.isQueued, d.backlogIsFull = e.postRemoval(d.key, box, d.cause, d.wanted)
 	} else {
@@ -117,6 +123,32 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 	if wakesFinalizer && !d.isQueued {
 		e.wakeFinalizer(d.key, box, &d.cause)
 	}
+}
+
+// countMissedCleanup abandons an object that has no finalizer because its name is
+// refused, if the event deletes it. Leaving the selectors counts too, because its
+// deletion will then go unseen. That is decided here and not in a run, so that it
+// depends neither on --on nor on a free worker. It may clear d.wanted. The caller
+// holds mu.
+func (e *Engine) countMissedCleanup(box *mailbox, d *delivery) {
+	inst := box.present
+	wasLiving := inst != nil && !inst.object.Deleting()
+	isLiving := d.event.New != nil && !d.event.New.Deleting()
+	if !wasLiving || isLiving {
+		return
+	}
+	refusal := e.whyRefused(box.kind, inst.object)
+	if refusal == nil {
+		return
+	}
+
+	// The object counts once, even if it has left the selectors before.
+	uid := inst.object.UID()
+	e.dropAbandoned(d.key, uid)
+	e.abandon(Failure{Key: d.key, UID: uid, Tries: inst.failure.Tries, Error: refusal.Error()})
+	inst.result = notRun
+	inst.causes = nil
+	d.wanted = false
 }
 
 // postObject handles the addition or update of an object. It may change
@@ -394,7 +426,8 @@ func (e *Engine) postRemoval(
 // patch nor a cleanup. The caller holds mu.
 func (e *Engine) wakeFinalizer(k controller.Key, box *mailbox, cause *telemetry.Cause) {
 	if inst := box.present; inst != nil && !inst.object.Deleting() {
-		getsNoPatch := e.finalizer.IsCurrent(inst.object) || e.isRefused(box, inst)
+		isRefused := e.whyRefused(box.kind, inst.object) != nil
+		getsNoPatch := e.finalizer.IsCurrent(inst.object) || isRefused
 		if inst.staysParked() && getsNoPatch {
 			return
 		}

@@ -72,14 +72,8 @@ func (inst *instance) setResult(r *controller.Reconcile) {
 // recordRun updates the instance of a run that has ended. The caller holds mu.
 func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 	inst := ended.instance
-
-	// The program cannot run for a refused object, so that failure stays until
-	// countRemoved finds it. At most, this run has asked the server why the object
-	// left the cache.
-	if !e.isRefused(box, inst) {
-		inst.setResult(r)
-		inst.requestFailed = false
-	}
+	inst.setResult(r)
+	inst.requestFailed = false
 
 	// If the object has left the cache during the run, and the program does not
 	// run for that removal, there is nothing left to retry or requeue.
@@ -162,7 +156,7 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		// The program gets no changes of a terminating object.
 		inst.causes = nil
 	}
-	if inst.requestFailed && !e.isRefused(box, inst) {
+	if inst.requestFailed {
 		inst.requestFailed = false
 		inst.result = notRun
 	}

@@ -182,19 +182,11 @@ func (e *Engine) checkCleanupCanRun(r *controller.Reconcile) error {
 // whyRefused returns the reason why an object must not get the finalizer, or nil.
 // An object that has it under a former name still gets the new one.
 func (e *Engine) whyRefused(kind *kube.Kind, object *wire.Object) error {
-	if e.options.CheckKey == nil || e.finalizer.IsOn(object) {
+	checksKeys := e.finalizer != nil && e.options.CheckKey != nil
+	if !checksKeys || e.finalizer.IsOn(object) {
 		return nil
 	}
 	return e.options.CheckKey(requestKey(kind, object.Key()))
-}
-
-// isRefused reports whether checkCleanupCanRun has parked an object. The caller
-// holds mu.
-func (e *Engine) isRefused(box *mailbox, inst *instance) bool {
-	if !inst.requestFailed || inst.isFinalizerOnly() {
-		return false
-	}
-	return e.whyRefused(box.kind, inst.object) != nil
 }
 
 // errCleanupUnfinished fails a cleanup that asks for a later run, for which
