@@ -30,7 +30,8 @@ const minLoadInterval = time.Second
 // If load returns other credentials for the same server, requests use these
 // from then on, and the failed request is repeated once, unless it has a body
 // that Request.GetBody cannot supply again. Requests whose Authorization header
-// comes neither from config nor from its token file are left alone.
+// comes neither from config nor from its token file are left alone, and so are
+// WebSockets.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -81,6 +82,12 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	header := r.Header.Get("Authorization")
 	isOurs := header == t.originalHeader || t.originalFile.recognize(header)
 	if !isOurs {
+		return t.base.RoundTrip(r)
+	}
+
+	// For a WebSocket, as in exec, client-go takes the connection from base
+	// afterwards. It would panic if a renewed transport had answered instead.
+	if r.Header.Get("Sec-WebSocket-Protocol") != "" {
 		return t.base.RoundTrip(r)
 	}
 

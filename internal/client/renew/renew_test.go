@@ -223,6 +223,29 @@ func TestCredentials_repeatARefusedWriteAtMostOnce(t *testing.T) {
 	}
 }
 
+// client-go panics if another transport than its own answers such a request.
+func TestCredentials_leaveAWebSocketToItsOwnTransport(t *testing.T) {
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	defer s.Close()
+
+	untrusted := &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}
+	upgrader := roundTripperFunc(func(*http.Request) (*http.Response, error) { return nil, untrusted })
+	config := &rest.Config{Host: s.URL}
+	Credentials(config, func() (*rest.Config, error) {
+		return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+	})
+
+	request := must.Get(http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, nil))
+	request.Header.Set("Sec-WebSocket-Protocol", "v5.channel.k8s.io")
+	response, err := config.WrapTransport(upgrader).RoundTrip(request)
+	if err == nil {
+		_ = response.Body.Close()
+	}
+	if !errors.Is(err, untrusted) {
+		t.Errorf("the error is %v; want that of the original transport", err)
+	}
+}
+
 func TestCredentials_replacePasswords(t *testing.T) {
 	user := func(password string) *rest.Config {
 		return &rest.Config{Host: "server.test", Username: "u", Password: password}
