@@ -118,6 +118,18 @@ func TestStory_deletesThePodsOfAJobWithItsNamespace(t *testing.T) {
 	})
 }
 
+func TestDeleteStep_deletesThePodsOfAJobAsKubectlDoes(t *testing.T) {
+	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
+		job := batchJob(batchv1.JobSpec{})
+		create(t, s, job)
+		rig.Settle(time.Minute)
+
+		rig.Must(t, harktest.DeleteStep(job).Do(ctx, s))
+		rig.Settle(time.Minute)
+		diff(t, "pods", podOwners(t, s), "")
+	})
+}
+
 // labelPods is a correct controller. Its writes make Check compare the pods.
 func labelPods(ctx context.Context, config *rest.Config) error {
 	api := kubernetes.NewForConfigOrDie(config).CoreV1().Pods("default")
@@ -132,8 +144,12 @@ func labelPods(ctx context.Context, config *rest.Config) error {
 }
 
 // A foreground deletion would remove the pods that the run without a fault keeps.
-func TestCheck_doesNotDeleteAJobInTheForeground(t *testing.T) {
+func TestCheck_leavesADeletionThatOrphansAsItIs(t *testing.T) {
 	job := batchJob(batchv1.JobSpec{})
+	deleteAlone := harktest.Step{
+		Name: "delete the Job",
+		Do:   func(ctx context.Context, s *harktest.Server) error { return s.Delete(ctx, job) },
+	}
 	deleteWithAnotherOwner := harktest.Step{
 		Name: "delete the Job and another owner",
 		Do: func(ctx context.Context, s *harktest.Server) error {
@@ -145,7 +161,7 @@ func TestCheck_doesNotDeleteAJobInTheForeground(t *testing.T) {
 		},
 	}
 
-	for _, deletion := range []harktest.Step{harktest.DeleteStep(job), deleteWithAnotherOwner} {
+	for _, deletion := range []harktest.Step{deleteAlone, deleteWithAnotherOwner} {
 		t.Run(deletion.Name, func(t *testing.T) {
 			report := harktest.Check(t, harktest.Scenario{
 				Controller: labelPods,

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 )
 
@@ -100,13 +101,15 @@ func ChangeStep[T Object](name string, object T, change func(T)) Step {
 	}
 }
 
-// DeleteStep returns a step that deletes an object, as [Server.Delete] does
-// without options. So a Job leaves its pods behind, unlike with kubectl delete.
+// DeleteStep returns a step that deletes an object. Like kubectl delete, it uses
+// the propagation policy Background, so the pods of a Job are deleted too.
 func DeleteStep(object Object) Step {
 	return Step{
 		Name: "delete " + nameOf(object),
 		Do: func(ctx context.Context, s *Server) error {
-			return s.Delete(ctx, copyOf(object))
+			return s.Delete(ctx, copyOf(object), metav1.DeleteOptions{
+				PropagationPolicy: new(metav1.DeletePropagationBackground),
+			})
 		},
 	}
 }
