@@ -31,17 +31,21 @@ import (
 // just be slow, and it may be as slow for every replica. Each takeover then costs
 // another list, and no work gets done. Two rules end this handing over:
 //
-//   - Each catch-up that ends sets the limit for the next one, so the limit grows
-//     until the lists fit into it. With lists of 40 s, a slow primary source
-//     raises it from 15 s to 80 s, and a slow secondary one to 30 s and then to
-//     60 s. A catch-up that hangs does not end, and so raises nothing.
-//   - A standby finishes an overdue catch-up before it asks for a Lease again.
-//     Each new term needs another list, for which WaitCaughtUp makes the older
-//     catch-ups wait too. If Leases kept arriving, none of them would end, and the
-//     limit would never grow.
+//   - Each catch-up that ends sets the limit for the next one, so while lists stay
+//     slow, the limit grows until they fit into it. With lists of 40 s, a slow
+//     primary source raises it from 15 s to 80 s, and a slow secondary one to 30 s
+//     and then to 60 s. A quick catch-up lowers it again.
+//   - A standby finishes an overdue catch-up before it asks another process for a
+//     Lease. Each new term needs another list, for which WaitCaughtUp makes the
+//     older catch-ups wait too. If Leases kept arriving, none of them would end,
+//     and the limit would never grow.
 //
 // Both rules decide only whether the process is ready. A term always waits for
 // steps 1 to 3, however long they take.
+//
+// The rules rely on a catch-up lasting as long as its lists, even if the Lease is
+// lost. That does not hold if a divided cache watches single namespaces, because
+// their lists end with the Lease. docs/guide/replicas.md names that limitation.
 
 // catchUpTimes records the timing of catch-ups, so that catchUpHasStalled can
 // tell a slow one from one that hangs. The catch-ups of all shards share one
@@ -91,8 +95,8 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 
 		// Step 4 must count, or a slow secondary source would be overdue in every
 		// term. But it also lasts for as long as a source keeps failing, and an hour
-		// of that must not hide the next hang for two. So it can at most double the
-		// limit.
+		// of that must not hide the next hang for two. So in one catch-up, it can
+		// at most double the limit.
 		cappedTotal := min(time.Since(start), limit)
 		c.endCatchUp(start, max(termWaited, cappedTotal))
 	})
