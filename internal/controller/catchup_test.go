@@ -7,6 +7,7 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -115,49 +116,50 @@ func TestCatchUp_noticesAHangSoonAfterALongWaitForASecondaryKind(t *testing.T) {
 	})
 }
 
-// beginLongCatchUp lets a standby take over from a leader. Its list delivers an
-// object every few seconds, and takes minutes.
-func beginLongCatchUp(t *testing.T, standbys int) rig.Rig {
-	w := rig.New(t)
+// beginLongCatchUp lets a standby take the Lease. Its list is silent for a while,
+// and then takes minutes, with an object every few seconds. The result is another
+// replica, whose lists are fast.
+func beginLongCatchUp(t *testing.T, w rig.Rig, silence time.Duration) (healthy *replica) {
 	rig.CreateMany(t, w, "default", "m", 50)
 	leader := startReplica(t, w, 1, "", rig.Idle)
-	for range standbys {
-		startReplica(t, w, 1, "", rig.Idle)
-	}
+	startReplica(t, w, 1, "", rig.Idle)
 
-	w.Inject(harktest.Fault{Resource: primary, BytesPerSecond: 50})
+	w.Inject(harktest.Fault{Verb: "watch", Resource: primary, Times: 1, Delay: silence, BytesPerSecond: 50})
 	rig.Must(t, leader.stop())
 	rig.Settle(time.Second)
-	return w
+	return startReplica(t, w, 1, "", rig.Idle)
 }
 
-func onlyLease(t *testing.T, w rig.Rig) coordinationv1.LeaseSpec {
+func leaseHolder(t *testing.T, w rig.Rig) string {
 	t.Helper()
 	leases, err := harktest.List[*coordinationv1.Lease](w.Server, "default")
 	rig.Must(t, err)
-	return leases[0].Spec
+	return ptr.Deref(leases[0].Spec.HolderIdentity, "")
 }
 
 func TestCatchUp_thatMakesProgressKeepsItsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := beginLongCatchUp(t, 2)
-		acquired := onlyLease(t, w).AcquireTime
+		w := rig.New(t)
+		beginLongCatchUp(t, w, 0)
+		slow := leaseHolder(t, w)
 
 		rig.Settle(time.Minute)
-		rig.WantEqual(t, onlyLease(t, w).AcquireTime, acquired)
+		rig.WantEqual(t, leaseHolder(t, w), slow)
 	})
 }
 
 func TestCatchUp_thatMakesProgressTakesAVacantLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := beginLongCatchUp(t, 1)
-		lift := w.Inject(harktest.Fault{Resource: "leases", Code: http.StatusInternalServerError})
-		rig.Settle(20 * time.Second)
-		lift()
-
-		rig.Settle(10 * time.Second)
-		if age := time.Since(onlyLease(t, w).RenewTime.Time); age > 5*time.Second {
-			t.Errorf("the Lease was renewed %v ago; want the only replica to hold it again", age)
+		w := rig.New(t)
+		healthy := beginLongCatchUp(t, w, 25*time.Second)
+		slow := leaseHolder(t, w)
+		rig.Settle(time.Minute)
+		if leaseHolder(t, w) == slow {
+			t.Fatal("the slow replica has not given way")
 		}
+
+		rig.Must(t, healthy.stop())
+		rig.Settle(3 * time.Second)
+		rig.WantEqual(t, leaseHolder(t, w), slow)
 	})
 }
