@@ -44,7 +44,11 @@ func TestMain(m *testing.M) {
 		failed := slices.Sorted(slices.Values(results.seeds[kind]))
 		fmt.Printf("%5d seeds: %s, such as %v\n", len(failed), kind, failed[:min(len(failed), 8)])
 	}
-	if results.ran > 0 {
+
+	// The totals count only the main simulation, and must not hide another failure.
+	if code != 0 && results.passed == results.ran {
+		fmt.Println("SIMULATE failed outside of the main simulation")
+	} else if results.ran > 0 {
 		fmt.Printf("SIMULATE passed %d of %d\n", results.passed, results.ran)
 	}
 	os.Exit(code)
