@@ -31,7 +31,7 @@ const minLoadInterval = time.Second
 // from then on, and the failed request is repeated once, unless it has a body
 // that Request.GetBody cannot supply again. Requests whose Authorization header
 // comes neither from config nor from its token file are left alone, and so are
-// WebSockets.
+// the WebSockets that client-go opens for exec.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -85,9 +85,9 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return t.base.RoundTrip(r)
 	}
 
-	// For a WebSocket, as in exec, client-go takes the connection from base
-	// afterwards. It would panic if a renewed transport had answered instead.
-	if r.Header.Get("Sec-WebSocket-Protocol") != "" {
+	// client-go takes such a connection from base afterwards, and would panic if a
+	// renewed transport had answered instead.
+	if leavesWebSocketToTransport(r) {
 		return t.base.RoundTrip(r)
 	}
 
@@ -114,6 +114,13 @@ func (t *renewingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		_ = response.Body.Close()
 	}
 	return t.send(next, again)
+}
+
+// leavesWebSocketToTransport reports whether a request names a WebSocket protocol
+// but is no handshake yet. client-go sends those for exec and port forwarding,
+// through a transport that opens the WebSocket and keeps it.
+func leavesWebSocketToTransport(r *http.Request) bool {
+	return r.Header.Get("Sec-WebSocket-Protocol") != "" && r.Header.Get("Upgrade") == ""
 }
 
 // rewind returns a request like r, which has been sent, with a body that is still

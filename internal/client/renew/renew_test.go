@@ -246,6 +246,25 @@ func TestCredentials_leaveAWebSocketToItsOwnTransport(t *testing.T) {
 	}
 }
 
+func TestCredentials_repeatAWebSocketHandshakeThatAnyTransportCanSend(t *testing.T) {
+	config := &rest.Config{Host: "server.test", BearerToken: "old", Transport: &server{accepts: "Bearer new"}}
+	Credentials(config, func() (*rest.Config, error) {
+		return &rest.Config{Host: "server.test", BearerToken: "new"}, nil
+	})
+
+	request := must.Get(http.NewRequestWithContext(t.Context(), http.MethodGet, "http://server.test/", nil))
+	request.Header.Set("Upgrade", "websocket")
+	request.Header.Set("Sec-WebSocket-Protocol", "v5.channel.k8s.io")
+	response, err := must.Get(rest.HTTPClientFor(config)).Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = response.Body.Close()
+	if response.StatusCode == http.StatusUnauthorized {
+		t.Error("the handshake was refused; want it repeated with the new token")
+	}
+}
+
 func TestCredentials_replacePasswords(t *testing.T) {
 	user := func(password string) *rest.Config {
 		return &rest.Config{Host: "server.test", Username: "u", Password: password}
