@@ -51,11 +51,12 @@ func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 	}
 }
 
-// abandonRemoved counts the failure of an object that has left the cache. The
-// caller holds mu.
+// abandonRemoved counts the failure of an object that has left the cache, in
+// place of any earlier failure of that object. The caller holds mu.
 func (e *Engine) abandonRemoved(k controller.Key, inst *instance) {
 	f := inst.failure
 	f.UID = inst.object.UID()
+	e.dropAbandoned(k, f.UID)
 	e.abandon(f)
 	e.markProvisional(k, inst)
 }

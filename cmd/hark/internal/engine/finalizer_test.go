@@ -328,6 +328,10 @@ func TestRefusedName_countsAsAbandonedAfterItsDeletion(t *testing.T) {
 			terminate(f)
 			f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
 		},
+		"terminating, then unselected": func(f selecting) {
+			terminate(f)
+			f.change("a", unselect)
+		},
 		"unselected first": func(f selecting) {
 			f.change("a", unselect)
 			remove(f)
@@ -371,6 +375,45 @@ func TestRefusedName_countsEvenIfNoWorkerHasSeenIt(t *testing.T) {
 		time.Sleep(time.Second)
 		f.do(f.server.Delete(t.Context(), selectedMap("a")))
 		f.wantOneMissedDeletion()
+	})
+}
+
+func TestRefusedName_staysCountedIfItsNamespaceReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, work := refusing(watch.EventAdded)
+		s.Finalizer = "example.com/f"
+		f := beginScoping(t, s, work)
+
+		held := selectedMap("a")
+		held.Finalizers = []string{"example.com/other"}
+		f.do(f.server.Create(t.Context(), held))
+		time.Sleep(time.Minute)
+		f.do(f.server.Delete(t.Context(), held))
+
+		for _, namespaces := range [][]string{nil, tenants} {
+			time.Sleep(time.Minute)
+			f.scope.Set(namespaces)
+		}
+		f.wantOneMissedDeletion()
+	})
+}
+
+func TestRefusedName_isNoReasonToCountADeletionFromBeforeTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, work := refusing(watch.EventAdded)
+		s.Finalizer = "example.com/f"
+		f := selecting{world: begin(t, s, work), server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+
+		held := selectedMap("a")
+		held.Finalizers = []string{"example.com/other"}
+		f.do(f.server.Create(t.Context(), held))
+		f.do(f.server.Delete(t.Context(), held))
+
+		f.addSource()
+		f.change("a", func(m *corev1.ConfigMap) { m.Finalizers = nil })
+		if got := f.end(); got.Undone() != 0 {
+			t.Errorf("summary %+v; want nothing undone", got)
+		}
 	})
 }
 

@@ -151,6 +151,12 @@ func (e *Engine) countMissedCleanup(box *mailbox, d *delivery) {
 	d.wanted = false
 }
 
+// hasMissedCleanup reports whether an object is being deleted, and has no
+// finalizer because its name is refused.
+func (e *Engine) hasMissedCleanup(kind *kube.Kind, object *wire.Object) bool {
+	return object.Deleting() && e.whyRefused(kind, object) != nil
+}
+
 // postObject handles the addition or update of an object. It may change
 // d.wanted. The caller holds mu.
 func (e *Engine) postObject(box *mailbox, d *delivery) {
@@ -164,8 +170,9 @@ func (e *Engine) postObject(box *mailbox, d *delivery) {
 	}
 
 	// If the object's namespace has returned, the object starts afresh. The
-	// failure that was counted when the namespace left no longer applies.
-	if d.isScopeChange() {
+	// failure that was counted when the namespace left no longer applies, but a
+	// cleanup that was missed stays missed.
+	if d.isScopeChange() && !e.hasMissedCleanup(box.kind, d.event.New) {
 		e.dropAbandoned(d.key, d.event.New.UID())
 	}
 
