@@ -16,15 +16,15 @@ import (
 // Term.begin starts one for each term, the period in which this process holds
 // the Lease of a shard.
 //
-// Informer.CatchUp does not wait for a watch that keeps failing. It marks the
-// watch as stale and returns, whereas Informer.WaitCaughtUp goes on waiting. A
-// catch-up uses both:
+// Informer.CatchUp does not wait for a watch that keeps failing, or whose list
+// sends nothing for a few seconds. It marks the watch as stale and returns,
+// whereas Informer.WaitCaughtUp goes on waiting. A catch-up uses both:
 //
 //	1. CatchUp for all sources
 //	2. WaitCaughtUp for the primary sources, whose objects every key needs
 //	3. the event handlers queue the keys of the changes that were missed
 //	   (the term can open now)
-//	4. WaitCaughtUp for all sources, only to notice requests that hang
+//	4. WaitCaughtUp for all sources, only to notice secondary ones that hang
 //
 // A process whose catch-up is overdue becomes unready, so that a healthy replica
 // can take its Leases: see readiness.go. But a list that has sent nothing yet may
@@ -35,10 +35,10 @@ import (
 //     slow, the limit grows until they fit into it. With lists of 40 s, a slow
 //     primary source raises it from 15 s to 80 s, and a slow secondary one to 30 s
 //     and then to 60 s. A quick catch-up lowers it again.
-//   - A standby finishes an overdue catch-up before it asks another process for a
-//     Lease. Each new term needs another list, for which WaitCaughtUp makes the
-//     older catch-ups wait too. If Leases kept arriving, none of them would end,
-//     and the limit would never grow.
+//   - While other processes hold all Leases, a process finishes an overdue
+//     catch-up before it asks for one. Each new term needs another list, for which
+//     WaitCaughtUp makes the older catch-ups wait too. If Leases kept arriving,
+//     none of them would end, and the limit would never grow.
 //
 // Both rules decide only whether the process is ready. A term always waits for
 // steps 1 to 3, however long they take.
@@ -168,8 +168,8 @@ func (c *Controller) catchUpHasStalled() bool {
 		return false
 	}
 
-	// Progress is a reason to keep a Lease, or to take one that nobody holds. It is
-	// no reason to take one from another process: see the second rule above.
+	// Progress is a reason to keep working, or to take a Lease that nobody holds. It
+	// is no reason for a standby to become ready: see the second rule above.
 	othersDoAllWork := !c.holdsLease() && !c.hasVacantLease()
 	if othersDoAllWork {
 		return true
