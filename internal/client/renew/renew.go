@@ -31,7 +31,7 @@ const minLoadInterval = time.Second
 // from then on, and the failed request is repeated once, unless it has a body
 // that Request.GetBody cannot supply again. Requests whose Authorization header
 // comes neither from config nor from its token file are left alone, and so are
-// the WebSockets that client-go opens for exec.
+// the WebSockets that client-go opens for exec and port forwarding.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
