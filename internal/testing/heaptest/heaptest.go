@@ -1,6 +1,6 @@
-// Package heaptest helps tests to check how much memory is kept, and that memory
-// is released. The heap belongs to the whole process, so a test that measures it
-// must not run in parallel with others.
+// Package heaptest helps tests to check how much memory is allocated or kept, and
+// that memory is released. The heap belongs to the whole process, so a test that
+// measures it must not run in parallel with others.
 package heaptest
 
 import (
@@ -22,6 +22,16 @@ func Live() int {
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
 	return int(stats.HeapAlloc)
+}
+
+// Allocated returns the number of bytes that are allocated while f runs. Unlike
+// the time that f takes, this measure of its work does not depend on the machine.
+func Allocated(f func()) int {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int(after.TotalAlloc - before.TotalAlloc)
 }
 
 // awaitCleanups waits for the due functions of runtime.AddCleanup. They free,
