@@ -2,7 +2,9 @@ package harkctrl_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +25,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 var (
@@ -141,6 +144,75 @@ func TestWrapper_reconcilesTheReadersOfAList(t *testing.T) {
 				w.expect("a:0", "b:1")
 			})
 		}
+	}
+}
+
+func TestWrapper_keepsTheReadsOfTheLastSuccessAndTheLastFailure(t *testing.T) {
+	randtest.Run(t, 10, func(t *testing.T, seed uint64) {
+		for _, o := range []harkctrl.WrapOptions{readsSecrets, demandsSecrets} {
+			inWorld(t, func(w *world) { w.compareReadsWithAModel(o, rand.New(rand.NewPCG(seed, 0))) })
+		}
+	})
+}
+
+// compareReadsWithAModel lets a ConfigMap read random Secrets, and succeed or fail
+// for good. After each step, it checks which Secrets cause another reconcile.
+func (w *world) compareReadsWithAModel(o harkctrl.WrapOptions, random *rand.Rand) {
+	names := []string{"w", "x", "y", "z"}
+	object := w.createConfigMap("a")
+	secrets := map[string]*corev1.Secret{}
+	for _, name := range names {
+		secrets[name] = w.createSecret(name)
+	}
+
+	mgr := w.newManager(ctrl.Options{})
+	w.buildWrapped(mgr, o, w.followsItsAnnotations(mgr))
+	w.start(mgr)
+	w.expect("a")
+
+	var success, failure string // the model: what each of the two has read
+	for step := range 20 {
+		read := names[random.IntN(len(names))]
+		fails := random.IntN(4) > 0
+		w.check(w.server.Change(w.Context(), object, func() {
+			object.Annotations = map[string]string{
+				"step": fmt.Sprint(step), "read": read, "fails": fmt.Sprint(fails),
+			}
+		}))
+		w.expect("a")
+
+		failure = read
+		if !fails {
+			success = read
+		}
+		for _, name := range names {
+			w.label(secrets[name], "step", fmt.Sprint(step))
+			if name == success || name == failure {
+				w.expect("a")
+			} else {
+				w.expect()
+			}
+		}
+	}
+}
+
+// followsItsAnnotations returns a Reconciler that reads the Secret that the
+// annotation "read" names. It returns a terminal error if "fails" is true.
+func (w *world) followsItsAnnotations(mgr ctrl.Manager) reconcile.Func {
+	return func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
+		w.seen.add("%s", r.Name)
+		var object corev1.ConfigMap
+		if err := mgr.GetClient().Get(ctx, r.NamespacedName, &object); err != nil {
+			return ctrl.Result{}, err
+		}
+
+		if name := object.Annotations["read"]; name != "" {
+			_ = mgr.GetClient().Get(ctx, keyOf(name), &corev1.Secret{})
+		}
+		if object.Annotations["fails"] == "true" {
+			return ctrl.Result{}, reconcile.TerminalError(errors.New("it fails"))
+		}
+		return ctrl.Result{}, nil
 	}
 }
 

@@ -70,6 +70,11 @@ type reader struct {
 	// dependencies has one element for each read on which the key depends.
 	dependencies []dependencyRef
 
+	// fromSuccess is the number of reads that the last successful reconcile has
+	// made. They are the first elements of dependencies, because later reads are
+	// appended, and removals keep the order.
+	fromSuccess int
+
 	// seen is nil unless a reconcile of the key is running. Then it holds all of
 	// dependencies by the id of their read, so that record finds a repeated read
 	// without a search.
@@ -255,8 +260,11 @@ func (t *Tracker) ForgetIf(k resourcekey.Key, isGone func() bool) {
 }
 
 // EndRun closes the Run of a key, if Begin has opened one. After a success, the
-// new reads replace the earlier ones. After a failure the earlier ones stay
-// too, because the reconcile may not have got as far as repeating them.
+// new reads replace all earlier ones. After a failure, those of the last success
+// stay too, because the reconcile may not have got as far as repeating them.
+//
+// The reads of earlier failures never stay. They would pile up for as long as a
+// key fails and its object keeps naming other objects to read.
 func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -273,20 +281,29 @@ func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
 	}
 }
 
-// closeRun closes the Run of a key. After a success, it removes the
-// dependencies that the run did not renew. The caller holds mu.
+// closeRun closes the Run of a key, and removes the dependencies that EndRun
+// does not keep. The caller holds mu.
 func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
-	r.dependencies = slices.DeleteFunc(r.dependencies, func(d dependencyRef) bool {
-		outdated := hasSucceeded && !r.seen[d.id].renewed
+	kept := r.dependencies[:0]
+	for i, d := range r.dependencies {
+		outlivesFailure := !hasSucceeded && i < r.fromSuccess
+		if r.seen[d.id].renewed || outlivesFailure {
+			kept = append(kept, d)
+		} else {
+			t.unlink(d.dependency)
+		}
 
 		// Empty the map for its reuse, entry by entry. The built-in clear would take
 		// time in proportion to the largest run that has ever used the map.
 		delete(r.seen, d.id)
-		if outdated {
-			t.unlink(d.dependency)
-		}
-		return outdated
-	})
+	}
+
+	// The rest of the array must not keep the removed reads in memory.
+	clear(r.dependencies[len(kept):])
+	r.dependencies = kept
+	if hasSucceeded {
+		r.fromSuccess = len(kept)
+	}
 
 	// The slice lives as long as its key, so shrink it if much is unused.
 	if used := len(r.dependencies); cap(r.dependencies) > used+used/4 {
@@ -304,6 +321,7 @@ func (t *Tracker) removeReader(r *reader) {
 		t.unlink(d.dependency)
 	}
 	r.dependencies = nil
+	r.fromSuccess = 0
 	r.seen = nil
 	t.readers.Delete(t.keyOf(r.key))
 }

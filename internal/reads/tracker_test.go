@@ -2,6 +2,10 @@ package reads
 
 import (
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +15,8 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/resourcekey"
+	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -42,6 +48,107 @@ func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 	if allocations > 0 {
 		t.Errorf("a repeated reconcile takes %v allocations", allocations)
 	}
+}
+
+// modelReader is what a key should depend on: the names that its last success, the
+// last failure since then, and its running reconcile have read.
+type modelReader struct {
+	success, failure, running []string
+
+	run       Run
+	isRunning bool
+}
+
+func TestTracker_agreesWithAModel(t *testing.T) {
+	keys := []string{"a", "b", "c"}
+	names := []string{"u", "v", "w", "x", "y", "z"}
+
+	randtest.Run(t, 200, func(t *testing.T, seed uint64) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		tracker := New(nil)
+		kind := tracker.AddKind(KindOptions{})
+		model := map[string]*modelReader{"a": {}, "b": {}, "c": {}}
+
+		for step := range 300 {
+			key := keys[random.IntN(len(keys))]
+			m := model[key]
+
+			switch choice := random.IntN(20); {
+			case choice == 0:
+				tracker.ForgetIf(keyNamed(key), func() bool { return true })
+				*m = modelReader{}
+			case choice == 1 && !m.isRunning:
+				// A reconcile may end before it has begun to read, which changes nothing.
+				tracker.EndRun(keyNamed(key), random.IntN(2) == 0)
+			case !m.isRunning:
+				m.run = tracker.Begin(keyNamed(key))
+				m.isRunning = true
+			case choice < 4:
+				tracker.EndRun(keyNamed(key), true)
+				*m = modelReader{success: m.running}
+			case choice < 10:
+				tracker.EndRun(keyNamed(key), false)
+				*m = modelReader{success: m.success, failure: m.running}
+			default:
+				name := names[random.IntN(len(names))]
+				kind.RecordGet(m.run, watch.Key{Name: name})
+				m.running = append(m.running, name)
+			}
+
+			for _, name := range names {
+				got := readersOf(t, kind, name)
+				if want := modelReadersOf(model, name); !slices.Equal(got, want) {
+					t.Fatalf("step %d: a change of %s wakes %v; want %v", step, name, got, want)
+				}
+			}
+		}
+	})
+}
+
+// readersOf returns the names of the keys that the creation of an object wakes.
+func readersOf(t *testing.T, kind *Kind, name string) (keys []string) {
+	object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	readers, err := kind.Readers(informer.Event{Key: object.Key(), New: object})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, k := range readers {
+		keys = append(keys, k.Name)
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func modelReadersOf(model map[string]*modelReader, name string) (keys []string) {
+	for _, key := range slices.Sorted(maps.Keys(model)) {
+		m := model[key]
+		if slices.Contains(slices.Concat(m.success, m.failure, m.running), name) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func TestTracker_freesTheReadsOfEarlierFailures(t *testing.T) {
+	const nameBytes = 100_000
+	tracker := New(nil)
+	kind := tracker.AddKind(KindOptions{})
+	before := heaptest.Live()
+
+	for i := range 100 {
+		name := fmt.Sprint(i, strings.Repeat("n", nameBytes))
+		kind.RecordGet(tracker.Begin(keyNamed("a")), watch.Key{Name: name})
+		tracker.EndRun(keyNamed("a"), false)
+	}
+
+	if kept := heaptest.Live() - before; kept > 5*nameBytes {
+		t.Errorf("100 failures keep %d bytes; want little more than one name of %d", kept, nameBytes)
+	}
+	runtime.KeepAlive(tracker)
 }
 
 // countingSelector counts the objects that it is asked about.

@@ -216,10 +216,17 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "x y x")), "a")
 		r.wantReads("Secret default/x; Secret default/y")
 
-		// A failure adds to the earlier reads.
+		// A failure adds to the reads of the last success, and replaces those of an
+		// earlier failure.
+		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "w", "fail", "yes")), "a")
+		r.wantReads("Secret default/w; Secret default/x; Secret default/y")
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "y z", "fail", "yes")), "a")
 		r.wantReads("Secret default/x; Secret default/y; Secret default/z")
-		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a") // it wakes the parked key
+
+		// Only the reads that are left wake the parked key.
+		r.after(r.Create(t.Context(), rig.Secret("default", "w", "red")))
+		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a")
+		r.after(r.Create(t.Context(), rig.Secret("default", "z", "red")), "a")
 
 		// A success replaces them, so x no longer wakes the key.
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "z")), "a")
