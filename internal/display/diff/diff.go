@@ -20,6 +20,7 @@ package diff
 
 import (
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 )
@@ -54,10 +55,6 @@ var ignoredPaths = map[string]bool{
 	"metadata.resourceVersion": true,
 }
 
-// maxPath is the length in bytes beyond which a path is not extended. Without a
-// limit, one long name would be copied into the path of every field below it.
-const maxPath = 512
-
 // Compare returns the changes from older to newer, or nil if there are none. It
 // visits the fields of each object in the order of their names, and ignores
 // metadata.managedFields and metadata.resourceVersion.
@@ -65,21 +62,48 @@ const maxPath = 512
 // A field that was added or removed is a single change, together with
 // everything in it. Compare also does not descend into a list of plain values,
 // nor into a field whose path is longer than maxPath.
+//
+// The result is never far larger than the two objects. If it would be, Compare
+// returns a coarse diff instead, in which each list, and each field whose path is
+// longer than maxCoarsePath, is at most one change. Labels, annotations,
+// finalizers and the keys of data are the same in both forms.
 func Compare(older, newer map[string]any) []Change {
-	var c comparison
-	c.compareObjects("", older, newer)
-	return c.changes
+	exact := comparison{budget: budgetFor(older, newer)}
+	exact.compareObjects("", older, newer)
+	if !exact.isOverBudget() {
+		return exact.changes
+	}
+
+	// This walk needs no budget, because it repeats only short paths.
+	coarse := comparison{budget: math.MaxInt, isCoarse: true}
+	coarse.compareObjects("", older, newer)
+	return coarse.changes
 }
 
 // comparison collects changes on a walk through two versions of an object. Its
 // methods take the path of the values that they compare, which is "" at the
 // root.
-type comparison struct{ changes []Change }
+type comparison struct {
+	changes []Change
+
+	// budget is the number of bytes that further changes may take, apart from
+	// their values. Once it is negative, the walk ends and changes is incomplete.
+	budget int
+
+	// isCoarse is set for the walk that makes a coarse diff: see Compare.
+	isCoarse bool
+}
+
+func (c *comparison) isOverBudget() bool { return c.budget < 0 }
 
 // compareValues descends into two objects or two lists, and compares anything
 // else as a whole.
 func (c *comparison) compareValues(path string, older, newer any) {
-	if len(path) > maxPath {
+	pathLimit := maxPath
+	if c.isCoarse {
+		pathLimit = maxCoarsePath
+	}
+	if len(path) > pathLimit {
 		c.compareWhole(path, older, newer)
 		return
 	}
@@ -118,6 +142,10 @@ func (c *comparison) compareObjects(path string, older, newer map[string]any) {
 	slices.Sort(names)
 
 	for _, name := range names {
+		if c.isOverBudget() {
+			return
+		}
+
 		fieldPath := appendField(path, name)
 		if ignoredPaths[fieldPath] {
 			continue
@@ -135,14 +163,20 @@ func (c *comparison) compareObjects(path string, older, newer map[string]any) {
 	}
 }
 
+// record adds a change, and charges it to the budget.
+func (c *comparison) record(change Change) {
+	c.changes = append(c.changes, change)
+	c.budget -= len(change.Path) + changeOverhead
+}
+
 func (c *comparison) recordChanged(path string, older, newer any) {
-	c.changes = append(c.changes, Change{Path: path, Op: Changed, Old: older, New: newer})
+	c.record(Change{Path: path, Op: Changed, Old: older, New: newer})
 }
 
 func (c *comparison) recordAdded(path string, newer any) {
-	c.changes = append(c.changes, Change{Path: path, Op: Added, New: newer})
+	c.record(Change{Path: path, Op: Added, New: newer})
 }
 
 func (c *comparison) recordRemoved(path string, older any) {
-	c.changes = append(c.changes, Change{Path: path, Op: Removed, Old: older})
+	c.record(Change{Path: path, Op: Removed, Old: older})
 }

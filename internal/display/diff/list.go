@@ -20,8 +20,9 @@ var mergeKeys = [...]string{
 // compareLists compares two lists. If they hold objects, it matches the
 // elements by a merge key where possible, and otherwise by their position.
 func (c *comparison) compareLists(path string, older, newer []any) {
-	if !allAreObjects(older) || !allAreObjects(newer) {
-		// A list of plain values (arguments, finalizers) is compared as a whole.
+	// A list of plain values (arguments, finalizers) is compared as a whole.
+	holdsObjects := allAreObjects(older) && allAreObjects(newer)
+	if !holdsObjects || c.isCoarse {
 		c.compareWhole(path, older, newer)
 		return
 	}
@@ -36,6 +37,10 @@ func (c *comparison) compareLists(path string, older, newer []any) {
 // compareByPosition compares the elements that have the same index.
 func (c *comparison) compareByPosition(path string, older, newer []any) {
 	for i := range max(len(older), len(newer)) {
+		if c.isOverBudget() {
+			return
+		}
+
 		elementPath := path + "[" + strconv.Itoa(i) + "]"
 		switch {
 		case i >= len(older):
@@ -110,7 +115,8 @@ func findMergeKey(older, newer []any) (string, bool) {
 // isUniqueKey reports whether keyField holds a different string or number
 // in every element. The elements must be objects.
 func isUniqueKey(keyField string, list []any) bool {
-	seen := make(map[any]bool, len(list))
+	// The map starts small, because most of mergeKeys fail at the first element.
+	seen := map[any]bool{}
 	for _, element := range list {
 		switch id := element.(map[string]any)[keyField].(type) {
 		case string, int64, float64:
