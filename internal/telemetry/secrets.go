@@ -14,9 +14,16 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
-// maxSecretBytes limits the total size of the Secrets that are remembered for
-// one reconcile.
-const maxSecretBytes = 64 << 10
+const (
+	// maxSecretBytes limits the total size of the Secrets that are remembered for
+	// one reconcile.
+	maxSecretBytes = 64 << 10
+
+	// maxErrorBytes limits the text of an error that is searched for their values.
+	// An error may quote any field of an object, and a tracer has the worker do
+	// the search.
+	maxErrorBytes = 16 << 10
+)
 
 // Secrets remembers the Secrets that a reconcile has read, so that their values
 // can be removed from its error before that is shown. The zero value is ready
@@ -66,36 +73,47 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 //
 // The Secrets are decoded only when the text is first read. If they exceed
 // maxSecretBytes or cannot be decoded, the values are unknown, so the whole
-// text is withheld.
+// text is withheld. So is a text that exceeds maxErrorBytes.
 func (s *Secrets) Hide(err error) error {
+	// The text is computed later and without the lock, so it needs its own map.
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	bytes := s.bytes
+	read := maps.Clone(s.read)
+	s.mu.Unlock()
 
-	if err == nil || s.bytes == 0 {
+	if err == nil || bytes == 0 {
 		return err
 	}
-	if s.bytes > maxSecretBytes {
-		return &redact.Error{Cause: err, Text: func() string { return withheldText(err) }}
+
+	// The dashboard keeps the functions below for a long time. They must not refer
+	// to err, which may be of any size.
+	text := err.Error()
+	withheld := withheldText(err)
+	if bytes > maxSecretBytes || len(text) > maxErrorBytes {
+		return &redact.Error{Cause: err, Text: func() string { return withheld }}
 	}
 
-	// The text is computed later and without the lock, so it needs its own map.
-	read := maps.Clone(s.read)
-	text := sync.OnceValue(func() string { return redactedText(err, read) })
-	return &redact.Error{Cause: err, Text: text}
+	search := func() string {
+		secrets, ok := decodeSecrets(read)
+		if !ok {
+			return withheld
+		}
+		return redact.Text(text, secrets...)
+	}
+	return &redact.Error{Cause: err, Text: sync.OnceValue(search)}
 }
 
-// redactedText returns the text of err without the values of the given Secrets.
-// It withholds the whole text if one of them cannot be decoded.
-func redactedText(err error, secrets map[*wire.Object]*kube.Kind) string {
-	var values []map[string]any
-	for raw, kind := range secrets {
+// decodeSecrets decodes Secrets for package redact. ok is false if one of them
+// cannot be decoded.
+func decodeSecrets(read map[*wire.Object]*kube.Kind) (secrets []map[string]any, ok bool) {
+	for raw, kind := range read {
 		var object unstructured.Unstructured
 		if codec.Decode(kind.GVK, raw, &object) != nil {
-			return withheldText(err)
+			return nil, false
 		}
-		values = append(values, object.Object)
+		secrets = append(secrets, object.Object)
 	}
-	return redact.Text(err.Error(), values...)
+	return secrets, true
 }
 
 // withheldText returns the replacement for the text of err. It reveals only

@@ -2,6 +2,7 @@ package telemetry_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -9,6 +10,8 @@ import (
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -24,5 +27,25 @@ func TestSecrets_withholdsTheTextIfASecretCannotBeDecoded(t *testing.T) {
 	secrets.Add(&kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}, secret)
 	if got := secrets.Hide(errors.New("hunter2 is wrong")).Error(); got != redact.Withheld {
 		t.Errorf("got %q; want %q", got, redact.Withheld)
+	}
+}
+
+func TestSecrets_withholdsAnErrorThatIsTooLongToSearch(t *testing.T) {
+	secret := &corev1.Secret{Data: map[string][]byte{"password": []byte("hunter22")}}
+	secret.Name = "a"
+	var secrets telemetry.Secrets
+	secrets.Add(&kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")},
+		wiretest.Encode(t, wire.Protobuf, secret))
+
+	ordinary := strings.Repeat(`spec.name: Invalid value: "a\\b"; `, 400)
+	if got := secrets.Hide(errors.New(ordinary + "hunter22")).Error(); got != ordinary+redact.Mask {
+		t.Errorf("an error of %d bytes became %.100q", len(ordinary), got)
+	}
+
+	crafted := errors.New(strings.Repeat(`a\\\\%2525++&amp;amp;''''`, 4000) + "hunter22")
+	var got string
+	allocated := heaptest.Allocated(func() { got = secrets.Hide(crafted).Error() })
+	if got != redact.Withheld || allocated > len(crafted.Error()) {
+		t.Errorf("%d bytes are allocated for %.100q; want it withheld without a search", allocated, got)
 	}
 }

@@ -31,7 +31,7 @@ func NewMarker() *Marker {
 // Secret is like the function Secret, but replaces values and annotations by
 // marks. Labels still get Mask, because a mark is not a valid label value.
 func (m *Marker) Secret(secret map[string]any) {
-	maskSecret(secret, currentAndEarlierValues(secret), m.replacerFor(secret))
+	maskSecret(secret, harmlessMetadata(secret), m.replacerFor(secret))
 }
 
 // replacerFor returns the replacer that marks the values of one object. It

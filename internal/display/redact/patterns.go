@@ -26,9 +26,10 @@ type patterns struct {
 	lengths map[string]uint64
 
 	// split holds the values that addWithParts has already split into parts, so
-	// that it does not split them again. Like splitBudget, it is used only while
-	// patternsOf runs.
+	// that it does not split them again.
 	split map[string]bool
+	// examined is the total length of the lines that addLine has examined.
+	examined int
 	// splitBudget is the number of bytes that addWithParts may still split.
 	// patternsOf resets it for each value.
 	splitBudget int
@@ -48,6 +49,17 @@ const (
 	maxShortValue = 4 << 10
 )
 
+// These limit the work for all values together. Beyond either of them, the
+// patterns stay incomplete, and every text is withheld.
+const (
+	// maxParts limits patterns.split. A line such as key=value has two parts, so
+	// it is enough for 8,000 settings.
+	maxParts = 16 << 10
+	// maxExamined limits patterns.examined, because the regular expressions are
+	// slow. It is twice the size of the largest Secret, for lines and their values.
+	maxExamined = 2 << 20
+)
+
 // patternsOf returns the patterns for the values, their parts, and the encodings
 // in which programs usually print bytes.
 func patternsOf(values []string) *patterns {
@@ -58,6 +70,10 @@ func patternsOf(values []string) *patterns {
 	}
 
 	for _, value := range values {
+		if p.isIncomplete() {
+			break
+		}
+
 		p.splitBudget = splitsPerByte * len(value)
 		p.addWithParts(value)
 		if raw := []byte(value); len(raw) <= maxShortValue {
@@ -68,6 +84,12 @@ func patternsOf(values []string) *patterns {
 		}
 	}
 	return p
+}
+
+// isIncomplete reports whether the values were too expensive to split. Some
+// patterns are then missing, so a search cannot show that a text is harmless.
+func (p *patterns) isIncomplete() bool {
+	return len(p.split) > maxParts || p.examined > maxExamined
 }
 
 // decimalBytes returns raw as fmt prints a []byte with %v, but without the
@@ -120,6 +142,9 @@ func (p *patterns) addWithParts(value string) {
 	if len(value) < shortestLeak || p.split[value] {
 		return
 	}
+	if p.isIncomplete() {
+		return
+	}
 	p.add(value)
 
 	if len(value) > p.splitBudget {
@@ -157,6 +182,7 @@ func (p *patterns) addLine(line string) {
 		return // too long to examine, but its pieces still match
 	}
 
+	p.examined += len(line)
 	for _, part := range [...]*regexp.Regexp{setting, urlPassword} {
 		if match := part.FindStringSubmatch(line); match != nil {
 			p.addWithParts(match[1])

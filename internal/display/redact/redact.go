@@ -9,7 +9,6 @@ import (
 	"encoding/base64"
 	"reflect"
 	"strings"
-	"sync"
 )
 
 const (
@@ -40,31 +39,25 @@ func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
 // Secret replaces all values in the data and stringData of a Secret by Mask,
 // and keeps their keys. It also replaces the labels and annotations that may
-// contain a copy of a value, such as kubectl's last-applied-configuration.
+// contain a copy of a value, such as kubectl's last-applied-configuration, and
+// those that are too expensive to search.
 func Secret(secret map[string]any) {
-	maskSecret(secret, currentAndEarlierValues(secret), maskReplacer(nil))
+	maskSecret(secret, harmlessMetadata(secret), maskReplacer(nil))
 }
 
 // Pair is like Secret for two versions of one Secret. Where a value or an
 // annotation differs between them, the newer version gets MaskChanged instead
 // of Mask. So a diff of the results still shows which values have changed.
 func Pair(older, newer map[string]any) {
-	// Either version may contain a copy of the other's values.
-	leaks := append(currentAndEarlierValues(older), currentAndEarlierValues(newer)...)
+	// Either version may contain a copy of the other's values. Searching them
+	// together also ensures that a text is hidden in both or in neither, so that
+	// no limit makes an unchanged annotation look changed.
+	harmless := harmlessMetadata(older, newer)
 
 	// Mask the newer version first, because that compares its values with those
 	// of the older version, which must still be intact.
-	maskSecret(newer, leaks, maskReplacer(older))
-	maskSecret(older, leaks, maskReplacer(nil))
-}
-
-// currentAndEarlierValues returns the values to search for in a Secret's metadata.
-func currentAndEarlierValues(secret map[string]any) []string {
-	values := encodedAndDecodedValues(secret)
-	for _, earlier := range copiesInAnnotations(secret) {
-		values = append(values, encodedAndDecodedValues(earlier)...)
-	}
-	return values
+	maskSecret(newer, harmless, maskReplacer(older))
+	maskSecret(older, harmless, maskReplacer(nil))
 }
 
 // replacer is a function that returns the replacement for a value. field is
@@ -100,16 +93,28 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	return value, had
 }
 
-// maskSecret replaces the values of a Secret, and the labels and annotations
-// that may contain one of the strings in leaks.
-func maskSecret(secret map[string]any, leaks []string, replace replacer) {
+// maskSecret replaces the values of a Secret, and all labels and annotations that
+// are not known to be harmless. harmless comes from harmlessMetadata.
+func maskSecret(secret map[string]any, harmless map[string]bool, replace replacer) {
 	maskValues(secret, replace)
 
-	// Build the patterns only on demand, because many Secrets have no label or
-	// annotation to search.
-	search := sync.OnceValue(func() *patterns { return patternsOf(leaks) })
-	maskAnnotations(secret, search, replace)
-	maskLabels(secret, search)
+	annotations := metadataField(secret, "annotations")
+	for name, value := range annotations {
+		text, ok := searchableAnnotation(name, value)
+		isHarmless := ok && harmless[text]
+		if value != nil && !isHarmless {
+			annotations[name] = replace("annotations", name, value)
+		}
+	}
+
+	labels := metadataField(secret, "labels")
+	for name, value := range labels {
+		if text, ok := value.(string); ok && !harmless[text] {
+			// The other replacements contain a slash, which is not valid in a
+			// label value.
+			labels[name] = Mask
+		}
+	}
 }
 
 // maskValues replaces the values in data and stringData.
@@ -125,30 +130,6 @@ func maskValues(secret map[string]any, replace replacer) {
 			if value != nil {
 				values[name] = replace(field, name, value)
 			}
-		}
-	}
-}
-
-// maskLabels replaces the labels in which one of the patterns may occur.
-func maskLabels(secret map[string]any, search func() *patterns) {
-	metadata, _ := secret["metadata"].(map[string]any)
-	labels, _ := metadata["labels"].(map[string]any)
-	for name, value := range labels {
-		if written, _ := value.(string); search().mayOccurIn(written) {
-			// The other replacements contain a slash, which is not valid in a
-			// label value.
-			labels[name] = Mask
-		}
-	}
-}
-
-// maskAnnotations replaces the annotations for which mayContainSecret is true.
-func maskAnnotations(object map[string]any, search func() *patterns, replace replacer) {
-	metadata, _ := object["metadata"].(map[string]any)
-	annotations, _ := metadata["annotations"].(map[string]any)
-	for name, value := range annotations {
-		if value != nil && mayContainSecret(name, value, search) {
-			annotations[name] = replace("annotations", name, value)
 		}
 	}
 }
@@ -184,32 +165,4 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 		}
 	}
 	return out
-}
-
-// mayContainSecret reports whether an annotation may contain a copy of the
-// Secret's values. It errs on the side of hiding: besides annotations in which
-// one of the patterns occurs, it includes those that cannot be searched
-// reliably.
-func mayContainSecret(name string, value any, search func() *patterns) bool {
-	written, ok := value.(string)
-	if !ok {
-		// A value that is not a string cannot be searched.
-		return true
-	}
-	// kubectl apply stores the whole Secret in such an annotation. An annotation
-	// that is masked already was found to be sensitive earlier.
-	if strings.Contains(name, "last-applied") || isMask(written) {
-		return true
-	}
-
-	// Hide a document without searching it, because it may hold values that the
-	// search cannot find: older ones, short ones, or compressed ones. "H4sI" is
-	// the gzip header in base64.
-	document := strings.TrimSpace(written)
-	for _, start := range [...]string{"{", "[", "H4sI"} {
-		if strings.HasPrefix(document, start) {
-			return true
-		}
-	}
-	return search().mayOccurIn(written)
 }

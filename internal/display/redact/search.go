@@ -36,9 +36,12 @@ const (
 func (p *patterns) mayOccurIn(text string) bool { return p.maskMatches(text) != text }
 
 // maskMatches returns text with the matches replaced by Mask. If the search
-// exceeds its budget, it may have missed a match, so the whole text is replaced
-// by Withheld.
+// exceeds its budget or lacks some patterns, it may miss a match, so the whole
+// text is replaced by Withheld.
 func (p *patterns) maskMatches(text string) string {
+	if p.isIncomplete() {
+		return withhold(text)
+	}
 	if len(p.pieces) == 0 {
 		return text
 	}

@@ -8,8 +8,9 @@ import (
 )
 
 // Text returns text with the values of the secrets replaced by Mask. Each
-// secret is a Secret as decoded JSON. If the secrets are too large, or the text
-// is too expensive to search, the whole text is replaced by Withheld.
+// secret is a Secret as decoded JSON. If the secrets are too large or have too
+// many parts, or the text is too expensive to search, the whole text is replaced
+// by Withheld.
 //
 // The search is a best effort. It finds values of at least six bytes
 // (shortestLeak), and these parts of them: lines, strings in JSON, the values
@@ -56,9 +57,7 @@ func prepareSearch(secrets []map[string]any) func(text string) string {
 // and other tools keep the manifest there that they applied last, whose values
 // may differ from the current ones.
 func copiesInAnnotations(secret map[string]any) (copies []map[string]any) {
-	metadata, _ := secret["metadata"].(map[string]any)
-	annotations, _ := metadata["annotations"].(map[string]any)
-	for _, annotation := range annotations {
+	for _, annotation := range metadataField(secret, "annotations") {
 		written, _ := annotation.(string)
 		var object map[string]any
 		if json.Unmarshal([]byte(written), &object) == nil {

@@ -98,7 +98,7 @@ type Options struct {
 	Explain bool
 	// Status returns the few words about the state of an object that follow its
 	// key in a text line. The default is status.Of. It is not called for a
-	// deletion, or if Event.Object is nil.
+	// deletion, or if Event.Object is nil. It may get a Secret unredacted.
 	Status func(Event) string
 	// Color colours the event types in text.
 	Color bool
@@ -165,9 +165,9 @@ func (p *Printer) Append(dst []byte, event Event) ([]byte, error) {
 	return p.appendText(dst, event, changes), nil
 }
 
-// redactAndDiff hides the values of a Secret in the states of the event, in
-// place. For a modification of which both states are known, it also returns the
-// changed fields.
+// redactAndDiff hides the values of a Secret in those states of the event that
+// the format shows, in place. For a modification of which both states are known,
+// it also returns the changed fields.
 func (p *Printer) redactAndDiff(event Event) []diff.Change {
 	isSecret := redact.Applies(event.Kind.Group, event.Kind.Kind)
 	var changes []diff.Change
@@ -177,6 +177,12 @@ func (p *Printer) redactAndDiff(event Event) []diff.Change {
 			redact.Pair(event.Old, event.Object)
 		}
 		changes = diff.Compare(event.Old, event.Object)
+	}
+
+	// A line of text shows a Secret's values, labels and annotations only in its
+	// changes, so it is spared the search.
+	if p.options.Format == Text {
+		return changes
 	}
 
 	// Pair has marked the changed values with redact.MaskChanged, so that

@@ -16,6 +16,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -199,6 +200,21 @@ func TestPrinter_showsNoSecretInAnyFormat(t *testing.T) {
 }
 
 // A Printer must print the same if the parts that it does not need are missing.
+// A plain line shows nothing in which a value could occur.
+func TestPrinter_doesNotSearchASecretForAPlainLine(t *testing.T) {
+	value := strings.Repeat("x", 500_000)
+	event := Event{Type: watch.EventAdded, Kind: secret, Key: watch.Key{Name: "a"}, Object: map[string]any{
+		"metadata": map[string]any{"labels": map[string]any{"copy": value[:40]}},
+		"data":     map[string]any{"a": value},
+	}}
+
+	var line []byte
+	allocated := heaptest.Allocated(func() { line, _ = New(Options{Explain: true}).Append(nil, event) })
+	if allocated > len(value)/10 || strings.Contains(string(line), "xxx") {
+		t.Errorf("%d bytes are allocated for the line %q", allocated, line)
+	}
+}
+
 func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 	for _, format := range Formats() {
 		for _, diff := range []bool{false, true} {
