@@ -5,11 +5,8 @@ import (
 	"hash/maphash"
 	"sync"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/display/diff"
-	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -171,18 +168,10 @@ func hashOfChange(cause *telemetry.Cause) uint64 {
 		return maphash.String(fightSeed, string(cause.Type))
 	}
 
-	var before, after unstructured.Unstructured
-	if codec.Decode(cause.Kind.GVK, cause.Old, &before) != nil {
-		return unknownChange
-	}
-	if codec.Decode(cause.Kind.GVK, cause.New, &after) != nil {
-		return unknownChange
-	}
-
 	// The generation is left out, because it grows with each change of the spec,
 	// and would make equal changes look different.
 	var text []byte
-	for _, change := range diff.Compare(before.Object, after.Object) {
+	for _, change := range diff.Compare(cause.DecodeVersions()) {
 		if change.Path != "metadata.generation" {
 			text = fmt.Appendln(text, change.Path, change.New)
 		}

@@ -2,13 +2,13 @@ package telemetry
 
 import (
 	"encoding/json"
-	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -24,6 +24,8 @@ import (
 // second write within the same second may change no entry. Writers then guesses
 // that the entries with the latest time made the change. certain is true only
 // if entries are returned and are not such a guess.
+//
+// Writers is quick enough for an event handler: see maxComparedFields.
 func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	// A request to delete an object with finalizers only sets its
 	// deletionTimestamp, which no manager owns.
@@ -33,6 +35,14 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 	}
 	return writersBetween(managedFields(c.Old), managedFields(c.New))
 }
+
+// maxComparedFields limits the bytes of field sets that one call of Writers
+// decodes. A client may send its own managedFields, with sets of any size. Other
+// controllers never look into them, and decoding them is slow.
+//
+// Only an entry whose fields have changed within the same second counts against
+// the limit. So a writer is recognized at any size if its entry has a new time.
+const maxComparedFields = 32 << 10
 
 // writersBetween implements Writers for the managedFields of two versions.
 func writersBetween(
@@ -47,16 +57,30 @@ func writersBetween(
 	// gained a field. Losing a field proves nothing, because another manager
 	// may have removed it.
 	var changed []metav1.ManagedFieldsEntry
-	var newest []metav1.ManagedFieldsEntry // the unchanged entries with the latest time
-	lostFields := len(after) < len(before) // an entry disappears with its last field
+	var newest []metav1.ManagedFieldsEntry  // the unchanged entries with the latest time
+	mayHaveLost := len(after) < len(before) // an entry disappears with its last field
+	budget := maxComparedFields
 	for _, e := range after {
 		old, known := byWriter[writerOf(e)]
-		rewritten := !known || !e.Time.Equal(old.Time)
-		switch {
-		case rewritten || hasExtraField(e.FieldsV1, old.FieldsV1):
+		if !known || !e.Time.Equal(old.Time) {
 			changed = append(changed, e)
-		case hasExtraField(old.FieldsV1, e.FieldsV1):
-			lostFields = true
+			continue
+		}
+
+		// Sets that are too large are only known to differ, which rules out a guess.
+		// They take nothing from the budget, so later entries are still compared.
+		cost := comparisonCost(old.FieldsV1, e.FieldsV1)
+		if cost > budget {
+			mayHaveLost = true
+			continue
+		}
+		budget -= cost
+
+		switch gained, lost := compareFields(old.FieldsV1, e.FieldsV1); {
+		case gained:
+			changed = append(changed, e)
+		case lost:
+			mayHaveLost = true
 		case len(newest) == 0 || newest[0].Time.Before(e.Time):
 			newest = append(newest[:0], e)
 		case e.Time.Equal(newest[0].Time):
@@ -67,7 +91,7 @@ func writersBetween(
 	switch {
 	case len(changed) > 0:
 		return changed, true
-	case lostFields:
+	case mayHaveLost:
 		// The removal explains the change, and whoever made it has left no trace.
 		// Naming the newest entries would be a wrong guess.
 		return nil, false
@@ -88,8 +112,15 @@ func writerOf(e metav1.ManagedFieldsEntry) writer {
 }
 
 // managedFields returns the managedFields of o, or none if o is nil or cannot
-// be decoded.
+// be decoded. The caller must not modify them.
 func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
+	// codec would convert all of a flat object to JSON, only to read its metadata.
+	if o != nil && o.Encoding() == wire.Flat {
+		if object, ok := flat.Value(o).(metav1.Object); ok {
+			return object.GetManagedFields()
+		}
+	}
+
 	metadata, err := codec.As[metav1.PartialObjectMetadata](o)
 	if err != nil {
 		return nil
@@ -97,24 +128,34 @@ func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
 	return metadata.ManagedFields
 }
 
-// hasExtraField reports whether a has a field that b lacks. Nil has no fields.
-// The result is false if a set cannot be decoded.
-func hasExtraField(a, b *metav1.FieldsV1) bool {
-	if a == nil || b == nil {
-		return a != nil
+// comparisonCost returns the number of bytes that compareFields has to decode.
+func comparisonCost(before, after *metav1.FieldsV1) int {
+	if before == nil || after == nil || before.Equal(*after) {
+		return 0
+	}
+	return len(before.GetRawBytes()) + len(after.GetRawBytes())
+}
+
+// compareFields reports whether a manager has gained a field, and whether it has
+// lost one. Nil has no fields. Both results are false if a set cannot be decoded.
+func compareFields(before, after *metav1.FieldsV1) (gained, lost bool) {
+	if before == nil || after == nil {
+		return after != nil, before != nil
+	}
+	if before.Equal(*after) {
+		return false, false
 	}
 
-	rawA, _ := a.MarshalJSON() // it only returns the bytes
-	rawB, _ := b.MarshalJSON()
-	if slices.Equal(rawA, rawB) {
-		return false
-	}
+	// The bytes may be CBOR, which MarshalJSON converts. If it fails, so does
+	// Unmarshal.
+	beforeJSON, _ := before.MarshalJSON()
+	afterJSON, _ := after.MarshalJSON()
 
-	var setA, setB fieldSet
-	if json.Unmarshal(rawA, &setA) != nil || json.Unmarshal(rawB, &setB) != nil {
-		return false
+	var older, newer fieldSet
+	if json.Unmarshal(beforeJSON, &older) != nil || json.Unmarshal(afterJSON, &newer) != nil {
+		return false, false
 	}
-	return !setB.contains(setA)
+	return !older.contains(newer), !newer.contains(older)
 }
 
 // fieldSet is a decoded metav1.FieldsV1: a tree of the fields that a manager
@@ -151,19 +192,34 @@ func (s fieldSet) hasItself() bool {
 // such as status.message. It returns none for other causes, and if an object
 // cannot be decoded. It decodes both objects.
 func (c *Cause) ChangedFields() []string {
-	if c.Old == nil || c.New == nil {
-		return nil
-	}
-
-	var before, after unstructured.Unstructured
-	if codec.Decode(c.Kind.GVK, c.Old, &before) != nil ||
-		codec.Decode(c.Kind.GVK, c.New, &after) != nil {
-		return nil
-	}
-
 	var paths []string
-	for _, change := range diff.Compare(before.Object, after.Object) {
+	for _, change := range diff.Compare(c.DecodeVersions()) {
 		paths = append(paths, change.Path)
 	}
 	return paths
+}
+
+// DecodeVersions returns the object before and after an update, for diff.Compare.
+// Both are nil for other causes, and if one of them cannot be decoded.
+func (c *Cause) DecodeVersions() (before, after map[string]any) {
+	if c.Old == nil || c.New == nil {
+		return nil, nil
+	}
+
+	var older, newer unstructured.Unstructured
+	if codec.Decode(c.Kind.GVK, withoutFieldSets(c.Old), &older) != nil ||
+		codec.Decode(c.Kind.GVK, withoutFieldSets(c.New), &newer) != nil {
+		return nil, nil
+	}
+	return older.Object, newer.Object
+}
+
+// withoutFieldSets removes managedFields, which a diff ignores. For other
+// controllers its field sets are mere bytes, but an Unstructured would get a map
+// for each field in them.
+func withoutFieldSets(o *wire.Object) *wire.Object {
+	if o.Encoding() == wire.Flat {
+		return o // its fields cannot be removed without decoding it
+	}
+	return o.WithoutManagedFields()
 }
