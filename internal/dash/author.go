@@ -6,11 +6,15 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/flat"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 )
@@ -50,7 +54,7 @@ const exactChanges = 50
 func (w *writerCounts) count(change telemetry.Cause) {
 	now := time.Now()
 	if weight := w.nextWeight(now); rand.N(weight) == 0 {
-		w.changes.add(now, writerOf(change), float64(weight*(1+change.Merged)))
+		w.changes.add(now, keptName(writerOf(change)), float64(weight*(1+change.Merged)))
 	}
 }
 
@@ -81,20 +85,42 @@ func (w *writerCounts) isSampled(now time.Time) bool {
 }
 
 // writerOf returns the field manager that made a change, or "" if it is not known.
+//
+// It runs in the event handler, where the changes of all namespaces wait for it.
+// So it neither compares nor redacts the objects, and leaves it open which of
+// several candidates has made the change.
 func writerOf(change telemetry.Cause) string {
-	// A likely writer is good enough for statistics, so it need not be certain.
-	writers, _ := change.Writers()
+	// A likely writer is good enough for statistics. But the binding of a pod has
+	// none: see authorOf.
+	writers, certain := change.Writers()
+	if !certain && isBinding(change) {
+		return ""
+	}
+	return authorOf(change.Kind, writers, nil)
+}
 
-	// Comparing the versions decodes both in full. authorOf needs the result only
-	// to choose among several writers, and to recognize the binding of a pod.
-	var fields []dashapi.FieldChange
-	needsFields := len(writers) > 1 || isPod(change.Kind)
-	if needsFields && change.Old != nil && change.New != nil {
-		fields = diffVersions(change.Kind, change.Old, change.New)
+// isBinding reports whether a change has bound a pod to a node.
+func isBinding(change telemetry.Cause) bool {
+	if change.Old == nil || change.New == nil || !isPod(change.Kind) {
+		return false
+	}
+	return nodeOf(change.Old) == "" && nodeOf(change.New) != ""
+}
+
+// nodeOf returns the node of a pod, or "" if it has none or cannot be decoded.
+func nodeOf(object *wire.Object) string {
+	// codec would convert a flat object by way of JSON, which is much slower.
+	if object.Encoding() == wire.Flat {
+		if pod, ok := flat.Value(object).(*corev1.Pod); ok {
+			return pod.Spec.NodeName
+		}
 	}
 
-	// Copy the name, so that it does not keep the object in memory.
-	return strings.Clone(authorOf(change.Kind, writers, fields))
+	pod, err := codec.As[corev1.Pod](object)
+	if err != nil {
+		return ""
+	}
+	return pod.Spec.NodeName
 }
 
 // authorOf returns the field manager that made a change, or "" if it is not
@@ -109,14 +135,18 @@ func authorOf(
 		return ""
 	}
 
-	if len(writers) == 1 {
-		return writers[0].Manager
+	if manager := soleManager(writers); manager != "" {
+		return manager
+	}
+	if len(changes) == 0 {
+		return ""
 	}
 
 	// Among several candidates, the first changed field with a clear owner
 	// decides.
+	owned := ownedFields(writers)
 	for _, c := range changes {
-		owner := fieldOwner(writers, c.Path)
+		owner := fieldOwner(owned, c.Path)
 		if owner != "" {
 			return owner
 		}
@@ -124,17 +154,54 @@ func authorOf(
 	return ""
 }
 
+// soleManager returns the manager to which all entries belong, or "" if they have
+// several. A manager has one entry for each subresource that it writes.
+func soleManager(writers []metav1.ManagedFieldsEntry) (manager string) {
+	for i, w := range writers {
+		if i > 0 && w.Manager != manager {
+			return ""
+		}
+		manager = w.Manager
+	}
+	return manager
+}
+
+// maxSearchedFields limits the bytes of the field sets in which the owner of a
+// field is looked for. A client may send its own managedFields, of any size.
+const maxSearchedFields = 16 << 10
+
+// ownedFields returns the paths of the fields that each manager owns. It returns
+// nil if the sets exceed maxSearchedFields, because a set that is left out might
+// hold the closest match.
+func ownedFields(writers []metav1.ManagedFieldsEntry) map[string][]string {
+	owned := map[string][]string{}
+	size := 0
+	for _, w := range writers {
+		if w.FieldsV1 == nil {
+			continue
+		}
+		size += len(w.FieldsV1.GetRawBytes())
+		if size > maxSearchedFields {
+			return nil
+		}
+
+		set, _ := w.FieldsV1.MarshalJSON() // an invalid set has no fields
+		owned[w.Manager] = append(owned[w.Manager], diff.Managed(set)...)
+	}
+	return owned
+}
+
 // fieldOwner returns the manager whose fields match path most closely. It
 // returns "" if no manager's fields match, or if two managers match equally
-// well.
-func fieldOwner(writers []metav1.ManagedFieldsEntry, path string) string {
+// well. owned comes from ownedFields.
+func fieldOwner(owned map[string][]string, path string) string {
 	owner, longest := "", 0
-	for _, w := range writers {
-		switch length := ownedPrefixLen(w.FieldsV1, path); {
+	for manager, fields := range owned {
+		switch length := ownedPrefixLen(fields, path); {
 		case length > longest:
-			owner = w.Manager
+			owner = manager
 			longest = length
-		case length == longest && w.Manager != owner:
+		case length == longest:
 			owner = ""
 		}
 	}
@@ -149,16 +216,8 @@ func isPod(kind *kube.Kind) bool { return kind.GVK.GroupKind() == schema.GroupKi
 // match is that of the shorter of the two. For example, the field
 // "spec.template" matches the path "spec.template.spec" with
 // len("spec.template"). The result is the longest match, or 0 if there is none.
-func ownedPrefixLen(fields *metav1.FieldsV1, path string) (longest int) {
-	if fields == nil {
-		return 0
-	}
-	raw, err := fields.MarshalJSON()
-	if err != nil {
-		return 0
-	}
-
-	for _, field := range diff.Managed(raw) {
+func ownedPrefixLen(fields []string, path string) (longest int) {
+	for _, field := range fields {
 		if isSubpath(field, path) || isSubpath(path, field) {
 			longest = max(longest, min(len(field), len(path)))
 		}

@@ -5,15 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/display/shorten"
-	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/internal/telemetry"
 )
 
 // This file shows which fields a change of an object affected. That requires
@@ -42,11 +38,9 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 
 	// Decode without holding mu, which workers need for every reconcile. Two
 	// requests may thus compare the same versions, which is harmless.
-	if change.Old != nil {
-		shown.Diff = diffVersions(change.Kind, change.Old, change.New)
-	}
+	shown.Diff = diffVersions(change)
 	writers, _ := change.Writers() // a likely writer is shown too
-	shown.By = authorOf(change.Kind, writers, shown.Diff)
+	shown.By = keptName(authorOf(change.Kind, writers, shown.Diff))
 
 	// Keep the result, and let go of the two versions, which are no longer
 	// needed.
@@ -58,25 +52,22 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	return shown
 }
 
-// diffVersions returns up to maxFields fields that differ between two versions
-// of an object, ordered by fieldSortWeight. It returns nil if either version
+// diffVersions returns up to maxFields fields that an update has changed, ordered
+// by fieldSortWeight. It returns nil for other causes, and if either version
 // cannot be decoded. The values of Secrets are hidden.
-func diffVersions(kind *kube.Kind, from, to *wire.Object) (changes []dashapi.FieldChange) {
-	var before, after unstructured.Unstructured
-	if codec.Decode(kind.GVK, from, &before) != nil || codec.Decode(kind.GVK, to, &after) != nil {
-		return nil
-	}
-	if redact.Applies(kind.GVK.Group, kind.GVK.Kind) {
-		redact.Pair(before.Object, after.Object)
+func diffVersions(cause *telemetry.Cause) (changes []dashapi.FieldChange) {
+	before, after := cause.DecodeVersions()
+	if redact.Applies(cause.Kind.GVK.Group, cause.Kind.GVK.Kind) {
+		redact.Pair(before, after)
 	}
 
-	found := diff.Compare(before.Object, after.Object)
+	found := diff.Compare(before, after)
 	slices.SortStableFunc(found, func(a, b diff.Change) int {
 		return fieldSortWeight(a.Path) - fieldSortWeight(b.Path)
 	})
 
 	for _, d := range found[:min(len(found), maxFields)] {
-		change := dashapi.FieldChange{Path: d.Path}
+		change := dashapi.FieldChange{Path: keptName(d.Path)}
 		if d.Op != diff.Added {
 			change.Old = encodeShortValue(d.Old)
 		}

@@ -1,7 +1,6 @@
 package dash
 
 import (
-	"cmp"
 	"container/list"
 	"math"
 	"slices"
@@ -19,6 +18,7 @@ import (
 const (
 	maxRuns  = 8    // the number of runs that a keyHistory keeps
 	maxError = 2000 // the bytes of an error's text that are kept
+	maxName  = 1024 // the bytes of a name, a namespace or a path that are kept
 )
 
 // keyHistory is what the dashboard remembers about one key: its last runs
@@ -79,15 +79,15 @@ type finishedRun struct {
 	// rawError is the truncated text of the error. It may contain the values of
 	// Secrets, so show errorText instead.
 	rawError string
-	// redacted is the error itself if its text has to be searched for the values
-	// of Secrets, and otherwise nil.
-	redacted *redact.Error
+	// redactedError returns the text without the values of Secrets. It is nil if
+	// the text needs no search for them.
+	redactedError func() string
 }
 
 // newFinishedRun converts a reconcile, except for its causes.
 func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 	run := &finishedRun{
-		key:    ended.Item.Clone(),
+		key:    keptKey(ended.Item),
 		failed: ended.Err != nil,
 		next:   ended.Next,
 		loop:   ended.Loop,
@@ -102,11 +102,11 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 	}
 
 	// Asking a redact.Error for its text starts the search for Secrets, which
-	// would delay the worker that calls this function. So keep the error, and let
-	// errorText ask for the text on demand.
+	// would delay the worker that calls this function. So keep its function, and
+	// let errorText call that on demand. The error itself may be of any size.
 	//nolint:errorlint // an error that wraps it has a text of its own
 	if redacted, ok := ended.Err.(*redact.Error); ok {
-		run.redacted = redacted
+		run.redactedError = redacted.Text
 		run.rawError = truncate(redacted.Cause.Error())
 	} else if run.failed {
 		run.rawError = truncate(ended.Err.Error())
@@ -120,13 +120,25 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 // errorText returns the error as it may be shown. It may have to search the
 // text for Secrets, so workers must neither call it nor wait for it.
 func (r *finishedRun) errorText() string {
-	if r.redacted != nil {
-		return truncate(r.redacted.Error())
+	if r.redactedError != nil {
+		return truncate(r.redactedError())
 	}
 	return r.rawError
 }
 
 func truncate(text string) string { return shorten.Middle(text, maxError) }
+
+// keptName returns the copy of a name or a path that the dashboard may keep. The
+// original may point into an object, and would then keep all of it in memory. It
+// may also be of any length: the API server does not validate the name of an
+// owner, and a mapping function may return any key.
+func keptName(name string) string { return strings.Clone(shorten.Middle(name, maxName)) }
+
+// keptKey is keptName for a key. The history of a key that it shortens is found
+// only under the short form.
+func keptKey(k watch.Key) watch.Key {
+	return watch.Key{Namespace: keptName(k.Namespace), Name: keptName(k.Name)}
+}
 
 // runCause is a reason for a run, such as the change of an object. The embedded
 // Cause lacks By and Diff until recorder.causeDocument computes them from
@@ -186,7 +198,7 @@ func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *run
 
 // setChange describes the changed object of a cause, and keeps its versions.
 func (c *runCause) setChange(cause telemetry.Cause) {
-	k := cause.Key.Clone()
+	k := keptKey(cause.Key)
 	c.Event = strings.ToLower(string(cause.Type))
 	c.Kind = cause.Kind.GVK.Kind
 	c.Namespace = k.Namespace
@@ -233,7 +245,9 @@ func (h *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
 	// runs share one copy of the text, and of the Secrets to hide in it.
 	if last := h.lastRun(); last != nil && r.failed && last.rawError == r.rawError {
 		r.rawError = last.rawError
-		r.redacted = cmp.Or(last.redacted, r.redacted)
+		if last.redactedError != nil {
+			r.redactedError = last.redactedError
+		}
 	}
 
 	h.runs = append(h.runs, r)

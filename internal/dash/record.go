@@ -61,7 +61,7 @@ type recorder struct {
 
 	// mu guards the fields below, and the histories and causes in them.
 	mu sync.Mutex
-	// keys holds the history of each remembered key.
+	// keys holds the history of each remembered key, under its keptKey.
 	keys map[watch.Key]*keyHistory
 	// Each key in keys is in exactly one of these lists: in failed if its last run
 	// failed, and otherwise in others. The least recently updated key comes first.
@@ -246,12 +246,12 @@ func (r *recorder) touchHistory(k watch.Key, last *finishedRun) *keyHistory {
 // updateHistory changes the history of a key between its runs. It creates the
 // history if necessary, and calls change with mu held.
 func (r *recorder) updateHistory(k watch.Key, change func(*keyHistory)) {
+	k = keptKey(k)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last := r.keys[k].lastRun()
-
-	// Clone the key, because its strings may keep a cached object in memory.
-	change(r.touchHistory(k.Clone(), last))
+	change(r.touchHistory(k, last))
 }
 
 // copyHistory returns a copy of the history of a key, or an empty history if

@@ -79,6 +79,10 @@ func (r *recorder) takeSample() sample {
 	// depth. Taking one visits all keys, so skip it if the queue is empty.
 	if r.controller.Status().Queue.Queued > 0 {
 		s.depth = r.snapshot().status.Keys.Queued
+	} else {
+		// The last snapshot has the whole names and causes of the keys that were
+		// queued then. It must not keep them in memory until the next backlog.
+		r.invalidateSnapshot()
 	}
 
 	s.counts = r.totals(s.depth)
