@@ -32,6 +32,10 @@ const minLoadInterval = time.Second
 // that Request.GetBody cannot supply again. Requests whose Authorization header
 // comes neither from config nor from its token file are left alone, and so are
 // the WebSockets that client-go opens for exec and port forwarding.
+//
+// A copy of config inherits the renewal, even if it has another user's client
+// certificate. So unless a transport is known to present the certificate of
+// config, a renewal only ever replaces the token or password of config.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 	original := rest.CopyConfig(config)
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
@@ -41,6 +45,7 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 			originalHeader: authorizationHeader(original),
 			originalFile:   tokenFile{path: original.BearerTokenFile, read: os.ReadFile},
 			originalTLS:    original.TLSClientConfig,
+			isOriginalUser: certificateCheck(base, original),
 			current:        &authenticatedTransport{config: original, transport: base},
 		}
 	})
@@ -55,7 +60,8 @@ type renewingTransport struct {
 	base           http.RoundTripper    // the transport of the original config
 	originalHeader string               // the Authorization header of the original config
 	originalFile   tokenFile            // the token file of the original config
-	originalTLS    rest.TLSClientConfig // the TLS settings of base
+	originalTLS    rest.TLSClientConfig // the TLS settings of the original config
+	isOriginalUser func() bool          // see certificateCheck
 
 	// mu guards the fields below. It is held during load, so that requests that
 	// fail together share one renewal.
@@ -205,6 +211,10 @@ func (t *renewingTransport) renew(refused *authenticatedTransport) *authenticate
 	return t.current
 }
 
+// errUnknownUser means that a transport may belong to another user than the
+// configuration that is renewed.
+var errUnknownUser = errors.New("the transport is not known to have the kubeconfig's user")
+
 // transportFor returns the transport for a configuration. It keeps the
 // original connections if they have the right TLS settings.
 func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper, error) {
@@ -212,6 +222,15 @@ func (t *renewingTransport) transportFor(config *rest.Config) (http.RoundTripper
 	// connections would not present.
 	keepsConnections := config.ExecProvider == nil &&
 		reflect.DeepEqual(config.TLSClientConfig, t.originalTLS)
+
+	// Replacing a token on the same connections is always safe, because RoundTrip
+	// does it only for requests that have the old one. Anything else would let base
+	// act as the kubeconfig's user, so it must have been that user before.
+	replacesOnlyToken := keepsConnections && t.originalHeader != ""
+	if !replacesOnlyToken && !t.isOriginalUser() {
+		return nil, errUnknownUser
+	}
+
 	if keepsConnections {
 		return rest.HTTPWrappersForConfig(config, t.base)
 	}

@@ -23,6 +23,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 )
 
@@ -377,4 +378,13 @@ func certificateOf(t *testing.T, name string) (certificate, key []byte) {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
 }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// collectingRun runs the tests, and then the garbage collector. client-go ends the
+// goroutines that reload a certificate's files only when their transport is collected.
+type collectingRun struct{ *testing.M }
+
+func (m collectingRun) Run() int {
+	defer heaptest.Live()
+	return m.M.Run()
+}
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(collectingRun{m}) }
