@@ -95,11 +95,23 @@ func (p *Printer) appendStatus(dst []byte, event Event) []byte {
 		dst = append(dst, text.Printable(summary)...)
 	}
 
-	// kubectl's word for a pod or namespace that is being deleted is Terminating.
-	if isDeleting(event) && !strings.Contains(summary, "Terminating") {
+	if isDeleting(event) && !saysTerminating(summary) {
 		dst = append(dst, " deleting"...)
 	}
 	return dst
+}
+
+// saysTerminating reports whether a status contains "Terminating", which is
+// kubectl's word for a pod or namespace that is being deleted. The name of a
+// field, as in "podsTerminating=0", does not count.
+func saysTerminating(summary string) bool {
+	for word := range strings.FieldsSeq(summary) {
+		value := word[strings.Index(word, "=")+1:]
+		if strings.Contains(value, "Terminating") {
+			return true
+		}
+	}
+	return false
 }
 
 // showsStatus reports whether the line for an event shows the object's status.

@@ -344,3 +344,21 @@ func TestAppend_printsAnObjectOfTheGreatestDepth(t *testing.T) {
 		}
 	}
 }
+
+func TestAppend_saysDeletingUnlessTheStatusIsTerminating(t *testing.T) {
+	for status, want := range map[string]string{
+		`{"phase":"Terminating"}`: " a phase=Terminating\n",
+		`{"podsTerminating":0}`:   " a podsTerminating=0 deleting\n",
+	} {
+		line := New(Options{}).appendText(nil, Event{
+			Type:     watch.EventModified,
+			Kind:     widget,
+			Key:      watch.Key{Name: "a"},
+			Object:   decode(t, `{"status":`+status+`}`),
+			Deleting: true,
+		}, nil)
+		if !strings.HasSuffix(string(line), want) {
+			t.Errorf("got %q; want it to end in %q", line, want)
+		}
+	}
+}

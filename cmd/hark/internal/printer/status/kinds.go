@@ -198,7 +198,7 @@ var summaryConditions = []struct{ conditionType, label string }{
 // genericStatus returns the status of a kind that is not in byKind, such as a
 // custom resource. It uses the first of these that the object has: one of
 // summaryConditions, status.phase, status.state, or the numbers of ready and
-// wanted replicas. Otherwise it returns "".
+// wanted replicas. Otherwise it returns a few fields of the status.
 func genericStatus(o map[string]any) string {
 	for _, c := range summaryConditions {
 		if status := textAt(findCondition(o, c.conditionType), "status"); status != "" {
@@ -217,5 +217,5 @@ func genericStatus(o map[string]any) string {
 	if hasReady && hasReplicas {
 		return formatRatio("ready", have, want)
 	}
-	return ""
+	return fieldsStatus(o)
 }

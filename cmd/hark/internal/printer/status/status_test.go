@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -118,6 +119,58 @@ func TestOf_namesTheState(t *testing.T) {
 		if got := Of(tc.group, tc.kind, object, time.Time{}); got != tc.want {
 			t.Errorf("Of(%q, %q, %s) = %q; want %q", tc.group, tc.kind, tc.object, got, tc.want)
 		}
+	}
+}
+
+func TestOf_showsTheFieldsOfAnUnknownStatus(t *testing.T) {
+	long := strings.Repeat("x", 33)
+	for _, tc := range []struct{ status, want string }{
+		{`{"progress":"40%","health":"Degraded"}`, "health=Degraded progress=40%"},
+		{`{"up":false,"errors":0,"load":0.25,"bytes":1234567.5}`,
+			"bytes=1234567.5 errors=0 load=0.25 up=false"},
+		{`{"f":6,"e":5,"d":4,"c":3,"b":2,"a":1}`, "a=1 b=2 c=3 d=4"},
+		{`{"message":"waiting for DNS","step":"备份"}`, `message="waiting for DNS" step=备份`},
+		{`{"selector":"app=web"}`, `selector="app=web"`},
+
+		// A field that is left out does not take the place of another.
+		{`{"a":"","b":null,"c":{"d":1},"e":[1],"zone":"a"}`, "zone=a"},
+		{`{"a":"` + long + `","b":1e300,"` + long + `":1,"zone":"a"}`, "zone=a"},
+		{`{"a":"\u001b[2J","b":"1\n2","c\u202e":1,"d e":1,"f=g":1,"":1,"zone":"a"}`, "zone=a"},
+		{`{"observedGeneration":7,"lastSync":"2026-03-01T10:00:00Z","zone":"a"}`, "zone=a"},
+		{`{"adminPassword":"a","clientSecret":"b","token":"c","secretName":"tls"}`, "secretName=tls"},
+		{`{"observedGeneration":7}`, ""},
+		{`"text"`, ""},
+
+		// A status that is recognised gets no further fields.
+		{`{"phase":"Odd","health":"Degraded"}`, "phase=Odd"},
+		{`{"conditions":[{"type":"Ready","status":"True"}],"health":"Good"}`, "ready=True"},
+	} {
+		var object map[string]any
+		if err := utiljson.Unmarshal([]byte(`{"status":`+tc.status+`}`), &object); err != nil {
+			t.Fatal(err)
+		}
+		if got := Of("example.com", "Widget", object, time.Time{}); got != tc.want {
+			t.Errorf("the status %s is shown as %q; want %q", tc.status, got, tc.want)
+		}
+	}
+}
+
+func TestOf_doesNotFormatEveryFieldOfAHugeStatus(t *testing.T) {
+	status := map[string]any{}
+	for i := range 100_000 {
+		status[fmt.Sprintf("f%05d", i)] = 0.5
+	}
+	object := map[string]any{"status": status}
+
+	var got string
+	allocations := testing.AllocsPerRun(3, func() {
+		got = Of("example.com", "Widget", object, time.Time{})
+	})
+	if want := "f00000=0.5 f00001=0.5 f00002=0.5 f00003=0.5"; got != want {
+		t.Errorf("got %q; want %q", got, want)
+	}
+	if allocations > 2000 {
+		t.Errorf("%.0f allocations for %d fields", allocations, len(status))
 	}
 }
 
