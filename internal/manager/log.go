@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"strings"
 	"time"
 
@@ -80,8 +81,8 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 
 	log := c.log().With("key", ended.Item)
 	details := []any{"tries", ended.Tries, "outcome", ended.Outcome, "error", ended.Err}
-	if ended.Outcome == workqueue.Parked {
-		details = append(details, "hint", "it is retried when the object changes")
+	if hint := failureHint(ended); hint != "" {
+		details = append(details, "hint", hint)
 	}
 
 	if p, ok := errors.AsType[*workqueue.PanicError](ended.Err); ok {
@@ -94,6 +95,30 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 		return
 	}
 	log.Error("reconcile failed", details...)
+}
+
+// failureHint returns the hint for a reconcile that has failed, or "".
+func failureHint(ended *controller.Reconcile) string {
+	if ended.Outcome == workqueue.Parked {
+		return "it is retried when the object changes"
+	}
+
+	// RetryAfter replaces only the backoff, so it would not help a reconcile that
+	// was interrupted.
+	usesBackoff := ended.Outcome == workqueue.Retried && !hasRetryAfter(ended.Err)
+	if usesBackoff && ended.Result.RequeueAfter > 0 {
+		return "RequeueAfter is ignored if there is an error; " +
+			"to set the delay of the retry, return hark.RetryAfter(err, pause)"
+	}
+	return ""
+}
+
+// hasRetryAfter reports whether err, which must not be nil, wraps a result of
+// workqueue.RetryAfter. The type of that result is private, so it is taken from
+// a sample.
+func hasRetryAfter(err error) bool {
+	sample := workqueue.RetryAfter(err, time.Second)
+	return errors.As(err, reflect.New(reflect.TypeOf(sample)).Interface())
 }
 
 // logBypass warns that a reconcile has written with a client whose writes the

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark"
@@ -112,4 +113,74 @@ func TestLogr_writesToTheSlogLoggerOfTheOptions(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLogReconcile_hintsAtRetryAfter(t *testing.T) {
+	const ignored, parked = "hark.RetryAfter", "it is retried when the object changes"
+	requeue := hark.Result{RequeueAfter: time.Hour}
+	delayed := fmt.Errorf("wrapped: %w", hark.RetryAfter(rig.ErrBroken, time.Minute))
+
+	for name, tc := range map[string]struct {
+		result hark.Result
+		err    error
+		hint   string
+	}{
+		"RequeueAfter with an error":   {requeue, rig.ErrBroken, ignored},
+		"only an error":                {hark.Result{}, rig.ErrBroken, ""},
+		"RequeueAfter with RetryAfter": {requeue, delayed, ""},
+		"RequeueAfter with Permanent":  {requeue, hark.Permanent(rig.ErrBroken), parked},
+	} {
+		fail := func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+			return tc.result, tc.err
+		}
+
+		for where, o := range map[string]hark.Options[corev1.ConfigMap]{
+			"Reconcile": {Reconcile: fail},
+			"Reconcile with a finalizer": {
+				Reconcile: fail,
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/a", Cleanup: rig.DoNothing},
+			},
+			"Cleanup": {
+				Reconcile: rig.DoNothing,
+				Finalizer: hark.Finalizer[corev1.ConfigMap]{Name: "example.com/a", Cleanup: fail},
+			},
+		} {
+			t.Run(name+"/"+where, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					line := firstFailure(t, o)
+					hasHint := strings.Count(line, "hint=") == 1 && strings.Contains(line, tc.hint)
+					if tc.hint == "" && strings.Contains(line, "hint=") {
+						t.Errorf("got %s; want no hint", line)
+					}
+					if tc.hint != "" && !hasHint {
+						t.Errorf("got %s; want one hint, with %q", line, tc.hint)
+					}
+				})
+			})
+		}
+	}
+}
+
+// firstFailure runs a controller for a ConfigMap that is created and then
+// deleted. It returns the first log line about a failed reconcile.
+func firstFailure(t *testing.T, o hark.Options[corev1.ConfigMap]) string {
+	t.Helper()
+	w := rig.New(t)
+	rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+
+	var log strings.Builder
+	stop := rig.Start(t, hark.New(rig.LoggingManager(w, rig.LogTo(&log)), o))
+	rig.Settle(time.Second)
+	configMaps := w.Clientset().CoreV1().ConfigMaps("default")
+	rig.Must(t, configMaps.Delete(t.Context(), "a", metav1.DeleteOptions{}))
+	rig.Settle(time.Second)
+	rig.Must(t, stop())
+
+	for line := range strings.Lines(log.String()) {
+		if strings.Contains(line, "reconcile failed") {
+			return line
+		}
+	}
+	t.Fatalf("no reconcile has failed:\n%s", &log)
+	return ""
 }
