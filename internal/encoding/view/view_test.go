@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/apitesting/fuzzer"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -339,6 +340,11 @@ func FuzzApply(f *testing.F) {
 	f.Add(inJSON.AppendBytes(nil), true)
 	f.Add([]byte(`{"metadata":{"name":"a"},"spec" : {"containers":[ null, {"im\u0061ge":"x"} ],"containers":[[{}]]}}`), true)
 
+	// The value of a label runs on into an annotation, and the name of a limit
+	// into a request.
+	f.Add([]byte("\n+\n\x0102\x002\x002\x002\x002\x002\x002\x00Z\n2\x03000\x12\x0f000b\f0000000000000000"), false)
+	f.Add([]byte("\n\x03\n\x01a\x12\x0a\x12\x08B\x06\n\x02\n\x02\x12\x00"), false)
+
 	f.Fuzz(func(t *testing.T, raw []byte, isJSON bool) {
 		encoding := wire.Protobuf
 		if isJSON {
@@ -358,10 +364,55 @@ func FuzzApply(f *testing.F) {
 		if plan.Decode(whole, want) != nil || !masked.IsMasked() {
 			return
 		}
+		if !isJSON && hasDamagedEntry(raw) {
+			return
+		}
 		if got := viewOf(masked); !equality.Semantic.DeepEqual(got, want) {
 			t.Errorf("got %+v; want %+v", got, want)
 		}
 	})
+}
+
+// hasDamagedEntry reports whether a pod in protobuf has a label or a limit that
+// cannot be decoded by itself. These are the two maps that endpoint reads.
+//
+// The generated decoder can miss that damage in a whole object. It lets a key or
+// value run past the end of its entry into the next fields, which a mask may
+// remove.
+func hasDamagedEntry(pod []byte) bool {
+	for _, label := range fieldsAt(pod, 1, 11) { // metadata.labels
+		if new(metav1.ObjectMeta).Unmarshal(label) != nil {
+			return true
+		}
+	}
+	for _, limit := range fieldsAt(pod, 2, 2, 8, 1) { // spec.containers.resources.limits
+		if new(corev1.ResourceRequirements).Unmarshal(limit) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// fieldsAt returns the fields at a path in a protobuf message, each with its tag.
+func fieldsAt(message []byte, path ...protowire.Number) (fields [][]byte) {
+	for {
+		number, _, length := protowire.ConsumeField(message)
+		if length < 0 {
+			return fields
+		}
+		field := message[:length]
+		message = message[length:]
+
+		switch {
+		case number != path[0]:
+		case len(path) == 1:
+			fields = append(fields, field)
+		default:
+			_, _, tagLength := protowire.ConsumeTag(field)
+			inner, _ := protowire.ConsumeBytes(field[tagLength:])
+			fields = append(fields, fieldsAt(inner, path[1:]...)...)
+		}
+	}
 }
 
 type ofPod[T any] struct {
