@@ -248,6 +248,29 @@ func TestInformersView_suggestsAFix(t *testing.T) {
 		`- apiGroups: ["networking.k8s.io"] resources: ["ingresses"] verbs: ["get", "list", "watch"]`)
 }
 
+func TestInformersView_namesEachControllerAndSelectorOnce(t *testing.T) {
+	s := trouble()
+	s.informers[0]["scope"] = "namespace shop, app=web"
+
+	// The ID has the scope if a resource has several informers. A controller has
+	// two handlers if it also reads the kind that it reconciles.
+	silent := s.informers[2]
+	silent["id"] = "configmaps (namespace shop, tier=db)"
+	silent["scope"] = "namespace shop, tier=db"
+	silent["handlers"] = []object{{"controller": "twice"}, {"controller": "twice"}}
+
+	p := open(t, serve(t, s).URL+"#/informers", desktop)
+	p.says("main", "9 tries have failed. twice goes on with 631 objects")
+
+	rows := eval[string](p,
+		"[...document.querySelectorAll('.informers tr:not(.why)')].map(row => row.innerText).join()")
+	for _, text := range []string{"app=web", "tier=db", "twice"} {
+		if n := strings.Count(rows, text); n != 1 {
+			t.Errorf("%q is shown %d times:\n%s", text, n, rows)
+		}
+	}
+}
+
 func TestKeysView_findsOneOf100000(t *testing.T) {
 	srv := serve(t, crowd())
 	p := open(t, srv.URL+"#/keys", desktop)

@@ -23,6 +23,8 @@ export function informersView(data, state) {
 function row(i, data, controllers) {
   const why = tone(i.state) && explain(i, data);
   const isClusterWide = /^(all namespaces|cluster)$/.test(i.scope);
+  // If a resource has several informers, their IDs already contain the scope.
+  const showsScope = !isClusterWide && !i.id.includes(`(${i.scope}`);
   const lastEvent = i.lastEvent ? age(i.lastEvent, data) : '–';
   const figures = [
     cell('count', number(i.objects || 0)),
@@ -36,7 +38,7 @@ function row(i, data, controllers) {
 
   return html`<tr data-key="${i.id}" class="${why && 'has-why'}">
     <td class="c-state">${stateLabel(i.state)}</td>${cell('age', age(i.since, data))}
-    <td class="name"><b>${i.id}</b> ${!isClusterWide && soft(i.scope)}</td>
+    <td class="name"><b>${i.id}</b> ${showsScope && soft(i.scope)}</td>
     ${figures}
     ${cell('lastEvent', lastEvent)}${cell('relists', number(i.counts?.relists || 0))}
     <td>${users(i).map((name, n) => [n > 0 && t('and'), userLink(name)])}</td></tr>
@@ -48,7 +50,12 @@ function explanationRow(i, why) {
   return html`<tr data-key="${i.id} why" class="why"><td colspan="9">${box}</td></tr>`;
 }
 
-const users = i => (i.handlers || []).map(h => h.controller).filter(Boolean);
+// users returns the names of the controllers that use an informer. A controller
+// may have several handlers on it.
+function users(i) {
+  const names = (i.handlers || []).map(h => h.controller).filter(Boolean);
+  return [...new Set(names)];
+}
 
 // explain says since when an informer receives nothing, what follows, and what
 // to do.
