@@ -185,18 +185,30 @@ func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
 }
 
 // overrunHandlers returns a problem for each event handler that cannot keep up.
+// If a controller has several on one informer, only the slowest is reported,
+// because the reader could not tell their problems apart.
 func overrunHandlers(s *dashapi.Status) (list []dashapi.Attention) {
 	for _, i := range s.Informers {
 		for _, h := range i.Handlers {
 			// Until a handler has synced, its events are those of the first list,
 			// and many of them are normal.
-			if h.Pending >= overrunEvents && h.Synced {
-				// The handlers of other libraries have no name.
-				owner := cmp.Or(h.Controller, s.Program)
-				list = append(list, dashapi.Attention{
-					Code: "overrun", Informer: i.ID, Controllers: []string{owner}, Keys: h.Pending,
-				})
+			if h.Pending < overrunEvents || !h.Synced {
+				continue
 			}
+
+			// The handlers of other libraries have no name.
+			owner := cmp.Or(h.Controller, s.Program)
+			same := slices.IndexFunc(list, func(a dashapi.Attention) bool {
+				return a.Informer == i.ID && a.Controllers[0] == owner
+			})
+			if same >= 0 {
+				list[same].Keys = max(list[same].Keys, h.Pending)
+				continue
+			}
+
+			list = append(list, dashapi.Attention{
+				Code: "overrun", Informer: i.ID, Controllers: []string{owner}, Keys: h.Pending,
+			})
 		}
 	}
 	return list
