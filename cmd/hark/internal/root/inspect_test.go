@@ -565,6 +565,21 @@ func TestInspect_namesChildrenThatNoWatchSelects(t *testing.T) {
 	waitInspect(t, regexp.MustCompile(`  done  \S+\n\nTIME`), addr, "settings")
 }
 
+func TestInspect_printsEachSelectorOnce(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	addr, _ := startController(c, hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{
+		hark.Owns[corev1.Secret]().WithLabelSelector("app=web"),
+		hark.Owns[corev1.Secret]().WithLabelSelector("app=db").OnDemand(),
+	}})
+
+	out := waitInspect(t, regexp.MustCompile(`operator +idle(?s:.*)\nsecrets .*\nsecrets `), addr)
+	for _, text := range []string{"app=web", "app=db", " only)"} {
+		if n := strings.Count(out, text); n != 1 {
+			t.Errorf("%q is printed %d times:\n%s", text, n, out)
+		}
+	}
+}
+
 func TestInspect_saysHowAParkedKeyRunsAgain(t *testing.T) {
 	for actions, want := range map[bool]string{
 		false: "RUNS AGAIN  when its object or a related one changes; " +

@@ -87,8 +87,14 @@ func formatInformers(env *cmdutil.Env, status *dashapi.Status) []string {
 		text.HeadInformer, text.HeadState, text.HeadSince, text.HeadObjects, text.HeadCached,
 		text.HeadEventRate, text.HeadLastContact, text.HeadScope)}
 	for _, informer := range status.Informers {
+		// The ID may contain the scope, which has a column of its own here.
+		name := informer.Resource
+		if informer.Content != "" {
+			name += " (" + informer.Content + ")"
+		}
+
 		rows = append(rows, []string{
-			informer.ID,
+			name,
 			describeInformerState(env, informer.State, informer.Stale),
 			formatAge(informer.Since, status.Time),
 			fmt.Sprint(informer.Objects),
