@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"reflect"
 	"strings"
 	"time"
 
@@ -99,26 +98,17 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 
 // failureHint returns the hint for a reconcile that has failed, or "".
 func failureHint(ended *controller.Reconcile) string {
+	var hints []string
 	if ended.Outcome == workqueue.Parked {
-		return "it is retried when the object changes"
+		hints = append(hints, "it is retried when the object changes")
 	}
 
-	// RetryAfter replaces only the backoff, so it would not help a reconcile that
-	// was interrupted.
-	usesBackoff := ended.Outcome == workqueue.Retried && !hasRetryAfter(ended.Err)
-	if usesBackoff && ended.Result.RequeueAfter > 0 {
-		return "RequeueAfter is ignored if there is an error; " +
-			"to set the delay of the retry, return hark.RetryAfter(err, pause)"
+	// The error of an interrupted reconcile is not the program's choice.
+	if ended.Result.RequeueAfter > 0 && ended.Outcome != workqueue.Interrupted {
+		hints = append(hints, "RequeueAfter is ignored if there is an error, "+
+			"so use only hark.RetryAfter(err, pause) to set the delay of a retry")
 	}
-	return ""
-}
-
-// hasRetryAfter reports whether err, which must not be nil, wraps a result of
-// workqueue.RetryAfter. The type of that result is private, so it is taken from
-// a sample.
-func hasRetryAfter(err error) bool {
-	sample := workqueue.RetryAfter(err, time.Second)
-	return errors.As(err, reflect.New(reflect.TypeOf(sample)).Interface())
+	return strings.Join(hints, "; ")
 }
 
 // logBypass warns that a reconcile has written with a client whose writes the

@@ -127,8 +127,9 @@ func TestLogReconcile_hintsAtRetryAfter(t *testing.T) {
 	}{
 		"RequeueAfter with an error":   {requeue, rig.ErrBroken, ignored},
 		"only an error":                {hark.Result{}, rig.ErrBroken, ""},
-		"RequeueAfter with RetryAfter": {requeue, delayed, ""},
-		"RequeueAfter with Permanent":  {requeue, hark.Permanent(rig.ErrBroken), parked},
+		"RequeueAfter with RetryAfter": {requeue, delayed, ignored},
+		"RequeueAfter with Permanent":  {requeue, hark.Permanent(rig.ErrBroken), parked + "; RequeueAfter"},
+		"only RetryAfter":              {hark.Result{}, delayed, ""},
 	} {
 		fail := func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			return tc.result, tc.err
