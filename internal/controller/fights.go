@@ -1,12 +1,15 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"hash/maphash"
+	"strings"
 	"sync"
 
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/display/diff"
+	"github.com/gocampus/hark/internal/display/shorten"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -37,6 +40,9 @@ const (
 	fightRepeats = 20
 	// fightThreshold is the count of changes at which a fight is reported.
 	fightThreshold = uncheckedChanges + fightRepeats
+
+	// maxFieldBytes limits telemetry.Fight.Field.
+	maxFieldBytes = 1024
 )
 
 // Fight describes a fight to Options.OnFight.
@@ -60,6 +66,12 @@ type fights struct {
 	// current holds the fights that have reached fightThreshold, under the same
 	// hashes. Their field Since is unset: status fills it in.
 	current ongoing[uint64, telemetry.Fight]
+
+	// examined is the newest change that had to be decoded. The two functions
+	// return hashOfChange and writerOf for it, and do that work at most once.
+	examined       telemetry.Cause
+	examinedHash   func() (hash uint64, field string)
+	examinedWriter func() string
 }
 
 // changeHistory is what is known of the changes that a key makes to one object.
@@ -107,7 +119,8 @@ func (f *fights) record(
 	// opponent is.
 	if author == workqueue.Other {
 		if isChecked {
-			state.writer = writerOf(cause)
+			f.examine(*cause)
+			state.writer = f.examinedWriter()
 			f.histories.Set(id, state)
 		}
 		return Fight{}, false
@@ -115,7 +128,8 @@ func (f *fights) record(
 
 	state.changes++
 	if isChecked {
-		hash := hashOfChange(cause)
+		f.examine(*cause)
+		hash, _ := f.examinedHash()
 
 		// The first checked change has no predecessor to differ from.
 		differs := state.changes > uncheckedChanges+1 && hash != state.lastHash
@@ -127,12 +141,31 @@ func (f *fights) record(
 	}
 
 	if state.changes >= fightThreshold {
-		f.current.note(id, telemetry.Fight{Key: k.Key, Change: *cause, Writer: state.writer})
+		// The entry may stay for long, so it must not keep the objects in memory.
+		_, field := f.examinedHash()
+		f.current.note(id, telemetry.Fight{
+			Key:    k.Key.Clone(),
+			Kind:   cause.Kind,
+			Object: cause.Key.Clone(),
+			Field:  strings.Clone(shorten.Middle(field, maxFieldBytes)),
+			Writer: state.writer,
+		})
 	}
 	f.histories.Set(id, state)
 
 	fight = Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}
 	return fight, state.changes == fightThreshold
+}
+
+// examine makes a change the examined one. An event may concern many keys, and
+// its handler must not decode the objects again for each. The caller holds mu.
+func (f *fights) examine(cause telemetry.Cause) {
+	if cause == f.examined {
+		return
+	}
+	f.examined = cause
+	f.examinedHash = sync.OnceValues(func() (uint64, string) { return hashOfChange(&cause) })
+	f.examinedWriter = sync.OnceValue(func() string { return writerOf(&cause) })
 }
 
 // status returns the current fights, the oldest first.
@@ -162,10 +195,10 @@ const unknownChange = 0
 // hashOfChange returns the same number for changes that set the same fields to
 // the same values. All creations hash alike, and so do all deletions. It
 // returns unknownChange if the objects cannot be decoded, or show no
-// difference.
-func hashOfChange(cause *telemetry.Cause) uint64 {
+// difference. field is the path of the first changed field, or "".
+func hashOfChange(cause *telemetry.Cause) (hash uint64, field string) {
 	if cause.Type != watch.EventModified {
-		return maphash.String(fightSeed, string(cause.Type))
+		return maphash.String(fightSeed, string(cause.Type)), ""
 	}
 
 	// The generation is left out, because it grows with each change of the spec,
@@ -174,10 +207,11 @@ func hashOfChange(cause *telemetry.Cause) uint64 {
 	for _, change := range diff.Compare(cause.DecodeVersions()) {
 		if change.Path != "metadata.generation" {
 			text = fmt.Appendln(text, change.Path, change.New)
+			field = cmp.Or(field, change.Path)
 		}
 	}
 	if len(text) == 0 {
-		return unknownChange
+		return unknownChange, ""
 	}
-	return maphash.Bytes(fightSeed, text)
+	return maphash.Bytes(fightSeed, text), field
 }

@@ -253,17 +253,14 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 // fight, another writer keeps undoing the change that a reconcile makes.
 func (r *recorder) fightingKeys() []dashapi.Attention {
 	return nameFirst(r.snapshot().fights, func(f telemetry.Fight) dashapi.Attention {
-		a := dashapi.Attention{
+		return dashapi.Attention{
 			Code:   "fight",
 			Key:    r.keyID(f.Key),
 			Since:  f.Since,
 			By:     f.Writer,
-			Object: f.Change.Kind.GVK.Kind + " " + f.Change.Key.String(),
+			Object: f.Kind.GVK.Kind + " " + f.Object.String(),
+			Field:  f.Field,
 		}
-		if fields := f.Change.ChangedFields(); len(fields) > 0 {
-			a.Field = fields[0]
-		}
-		return a
 	})
 }
 

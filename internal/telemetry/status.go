@@ -100,8 +100,12 @@ type Fight struct {
 	Key watch.Key
 	// Since is when the controller noticed it.
 	Since time.Time
-	// Change is the newest change that the key's reconcile has made.
-	Change Cause
+	// Kind and Object name the object that the key's reconcile keeps changing.
+	Kind   *kube.Kind
+	Object watch.Key
+	// Field is the path of the first field that it changes. It is "" if the
+	// reconcile creates or deletes the object.
+	Field string
 	// Writer is the field manager of the other writer, or "" if that is not known.
 	Writer string
 }
