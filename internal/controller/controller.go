@@ -94,7 +94,7 @@ type Controller struct {
 	dropped resourcekey.Map[struct{}]
 	// parkedAbsent lists the keys that had no object when they were parked (given
 	// up until the next change), the oldest first. Some of them may have run
-	// again since. It has at most maxParkedAbsent entries.
+	// again since. pushParkedAbsent limits its size.
 	parkedAbsent []Key
 }
 

@@ -72,49 +72,62 @@ func (c *Controller) forgetLocked(k Key) {
 	c.waits.forget(k)
 }
 
-// maxParkedAbsent limits the parked keys without an object. They would otherwise
-// pile up, because a change that wakes them may never come.
-const maxParkedAbsent = 1000
+// These limit the parked keys without an object. They would otherwise pile up,
+// because a change that wakes them may never come. Their names may be of any
+// length, because the API server does not validate the name of an owner.
+const (
+	maxParkedAbsent      = 1000
+	maxParkedAbsentBytes = 1 << 20
+)
 
 // addParkedAbsent records that a key without an object is parked. If there are
-// more than maxParkedAbsent such keys, it forgets the oldest.
+// too many such keys, it forgets the oldest ones.
 func (c *Controller) addParkedAbsent(k Key) {
-	oldest, isEvicted := c.pushParkedAbsent(k)
-	if !isEvicted {
-		return
+	for _, evicted := range c.pushParkedAbsent(k) {
+		c.forgetParkedAbsent(evicted)
 	}
+}
 
+// forgetParkedAbsent drops the failures of a key that has left parkedAbsent.
+func (c *Controller) forgetParkedAbsent(k Key) {
 	// The key may have been woken, or its object created, since it was recorded.
-	if !c.pool.IsParked(oldest) || c.Object(oldest) != nil {
+	if !c.pool.IsParked(k) || c.Object(k) != nil {
 		return
 	}
 
 	// Queue.Forget clears only the failures. Unlike Controller.Forget, it leaves
 	// the key in the queue if a change has just added it.
-	c.queue.Forget(oldest)
-	c.observers.forget(oldest)
+	c.queue.Forget(k)
+	c.observers.forget(k)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unfinishedAbsent.Delete(oldest)
-	delete(c.refusedSince, oldest)
+	c.unfinishedAbsent.Delete(k)
+	delete(c.refusedSince, k)
 }
 
-// pushParkedAbsent puts a key at the end of parkedAbsent. If that makes the list
-// too long, it removes and returns the first key.
-func (c *Controller) pushParkedAbsent(k Key) (oldest Key, isEvicted bool) {
+// pushParkedAbsent puts a key at the end of parkedAbsent. To make room for it, it
+// first removes keys from the front, and returns those.
+func (c *Controller) pushParkedAbsent(k Key) (evicted []Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
-	c.parkedAbsent = append(c.parkedAbsent, k)
-	if len(c.parkedAbsent) <= maxParkedAbsent {
-		return Key{}, false
+	for len(c.parkedAbsent) >= maxParkedAbsent || nameBytes(c.parkedAbsent) > maxParkedAbsentBytes {
+		evicted = append(evicted, c.parkedAbsent[0])
+		c.parkedAbsent = slices.Delete(c.parkedAbsent, 0, 1)
 	}
 
-	oldest = c.parkedAbsent[0]
-	c.parkedAbsent = c.parkedAbsent[1:]
-	return oldest, true
+	c.parkedAbsent = append(c.parkedAbsent, k)
+	return evicted
+}
+
+// nameBytes returns the total length of the namespaces and names of keys.
+func nameBytes(keys []Key) (bytes int) {
+	for _, k := range keys {
+		bytes += len(k.Namespace) + len(k.Name)
+	}
+	return bytes
 }
 
 // NamesByNamespace groups keys for log messages. It iterates over their

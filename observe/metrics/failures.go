@@ -92,8 +92,8 @@ func (f *failures) longest() (longest time.Duration) {
 	return longest
 }
 
-// forgetDeleted forgets a parked key whose object was deleted. A predicate may
-// filter out the deletion, and no further reconcile would then clear the entry.
+// forgetDeleted forgets a parked key whose object is gone. No further reconcile
+// would clear the entry, for example if a predicate filters out the deletion.
 // A key that is retried needs no such help, because its retry still comes.
 func (f *failures) forgetDeleted(k watch.Key) {
 	f.mu.Lock()

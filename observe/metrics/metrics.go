@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -124,6 +125,14 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 		Ended: func(ctx context.Context, r *telemetry.Reconcile) {
 			added.histograms.observeEnd(ctx, r)
 			added.failures.observeEnd(r)
+
+			// A parked key without an object may never be reconciled again, and no
+			// deletion will come to remove it either. A cleanup still has its object.
+			if r.Outcome == workqueue.Parked && r.Last == nil {
+				if _, exists := to.Object(r.Item); !exists {
+					added.failures.forgetDeleted(r.Item)
+				}
+			}
 		},
 		Changed: func(change telemetry.Cause) {
 			// This is for controller-runtime, whose predicates can drop a deletion. Under

@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/support/opaque"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/observe"
@@ -54,6 +55,34 @@ func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 		if text := gathered(t, registry); !strings.Contains(text,
 			`controller_runtime_reconcile_total{controller="example",result="requeue_after"} 1`+"\n") {
 			t.Errorf("want one reconcile in\n%s", text)
+		}
+	})
+}
+
+// Such keys come from owner references, whose names the server does not validate.
+// Both the controller and the collector have to let go of them.
+func TestCollector_keepsFewParkedKeysWithoutAnObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		collector, _ := newCollector(t)
+		manager := rig.New(t).ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{collector}})
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
+				return hark.Result{}, hark.Permanent(errors.New("there is no object"))
+			},
+		})
+		rig.Start(t, c)
+		rig.Settle(time.Second)
+		before := heaptest.Live()
+
+		for i := range 100 {
+			name := fmt.Sprint(i, strings.Repeat("n", 200_000))
+			rig.Must(t, c.Enqueue(hark.Key{Namespace: "default", Name: name}, 0))
+			rig.Settle(time.Second)
+		}
+		rig.Settle(5 * time.Minute)
+
+		if kept := heaptest.Live() - before; kept > 5<<20 {
+			t.Errorf("%d MiB are kept of names that had 19 MiB", kept>>20)
 		}
 	})
 }
