@@ -42,7 +42,7 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 //
 // Only an entry whose fields have changed within the same second counts against
 // the limit. So a writer is recognized at any size if its entry has a new time.
-const maxComparedFields = 32 << 10
+const maxComparedFields = 16 << 10
 
 // writersBetween implements Writers for the managedFields of two versions.
 func writersBetween(

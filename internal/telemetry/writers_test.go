@@ -97,9 +97,9 @@ func TestWriters_ofLargeFieldSets(t *testing.T) {
 			entries{entry("a", 2, huge+1)},
 			"a for certain",
 		},
-		"one more of 250 variables in the same second": {
-			entries{entry("a", 1, 250)},
-			entries{entry("a", 1, 251)},
+		"one more of 130 variables in the same second": {
+			entries{entry("a", 1, 130)},
+			entries{entry("a", 1, 131)},
 			"a for certain",
 		},
 		"a new time beside a huge set that changes": {
