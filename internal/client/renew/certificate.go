@@ -8,6 +8,7 @@ import (
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/transport"
 )
 
 // A program may copy a configuration, and give the copy another user's client
@@ -18,31 +19,62 @@ import (
 // known to present the client certificate of config, or has none like config.
 // That function may run a credential plugin, so it is for use after a request.
 //
-// The answer is always false behind a wrapper that lacks the method
-// WrappedRoundTripper. That also keeps a renewal from bypassing such a wrapper.
-func certificateCheck(transport http.RoundTripper, config *rest.Config) func() bool {
-	never := func() bool { return false }
-
+// loaded is the certificate that the files of config held at first, or nil. It
+// counts too, because a program that has called rest.LoadTLSFiles keeps presenting
+// it after the files have changed.
+//
+// The answer is always false behind a wrapper through which client-go cannot
+// reach the TLS settings. That also keeps a renewal from bypassing such a wrapper.
+func certificateCheck(base http.RoundTripper, config *rest.Config, loaded *tls.Config) func() bool {
 	// An auth provider adds its own token to each request. So a request without a
 	// token comes from a copy that has dropped the provider.
 	if config.AuthProvider != nil && authorizationHeader(config) == "" {
-		return never
+		return func() bool { return false }
 	}
 
-	got, err := utilnet.TLSClientConfig(transport)
-	if err != nil {
-		return never
+	var accepted []*tls.Config
+	if loaded != nil {
+		accepted = append(accepted, loaded)
 	}
-	want, err := rest.TLSConfigFor(config)
-	if err != nil {
-		return never
+	if current, err := clientTLS(config); err == nil {
+		accepted = append(accepted, current)
 	}
 
-	// A new login may remove the files of a certificate, so compare those now.
-	if config.CertFile != "" && sameCertificate(got, want) {
+	isAccepted := func() bool {
+		got, err := utilnet.TLSClientConfig(base)
+		isSame := func(want *tls.Config) bool { return sameCertificate(got, want) }
+		return err == nil && slices.ContainsFunc(accepted, isSame)
+	}
+
+	// A new login may remove the files of a certificate, so compare those now. That
+	// runs a plugin only if a copy of config has replaced the files by one.
+	if config.CertFile != "" && isAccepted() {
 		return func() bool { return true }
 	}
-	return func() bool { return sameCertificate(got, want) }
+	return isAccepted
+}
+
+// loadCertificateFiles returns the certificate that the files of config hold now.
+// It returns nil if config has no such files, or they cannot be read.
+func loadCertificateFiles(config *rest.Config) *tls.Config {
+	certificate, err := tls.LoadX509KeyPair(config.CertFile, config.KeyFile)
+	if err != nil {
+		return nil
+	}
+	return &tls.Config{Certificates: []tls.Certificate{certificate}}
+}
+
+// clientTLS returns the TLS configuration of config without its certificate
+// authorities, which are costly to parse, and whose file may be gone. The result
+// may be nil.
+func clientTLS(config *rest.Config) (*tls.Config, error) {
+	settings, err := config.TransportConfig()
+	if err != nil {
+		return nil, err
+	}
+	settings.TLS.CAFile = ""
+	settings.TLS.CAData = nil
+	return transport.TLSConfigFor(settings)
 }
 
 // sameCertificate reports whether two TLS configurations present the same client

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -174,6 +175,26 @@ func TestCredentials_renewAfterTheOldFilesAreGone(t *testing.T) {
 	}
 }
 
+func TestCredentials_renewACopyThatHasLoadedTheOldFiles(t *testing.T) {
+	for name, logIn := range map[string]login{"certificate": withCertificate, "files": withFiles} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			old := c.config(logIn, "old")
+			old.CAFile = c.newFile(old.CAData)
+			old.CAData = nil
+			config := c.renewing(old, withCertificate)
+
+			// The client is made only after the new login has removed the files.
+			if err := errors.Join(rest.LoadTLSFiles(config), os.RemoveAll(c.dir)); err != nil {
+				t.Fatal(err)
+			}
+			if got := c.write(must.Get(rest.HTTPClientFor(config))); got != "accepted" {
+				t.Errorf("the write got %q", got)
+			}
+		})
+	}
+}
+
 // The other user's certificate even has the same name as the original one.
 func TestCredentials_areNotLentToAnotherUser(t *testing.T) {
 	others := map[string]login{"anonymous": anonymous}
@@ -193,6 +214,16 @@ func TestCredentials_areNotLentToAnotherUser(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestCredentials_areNotLentToACopyThatEditsThePlugin(t *testing.T) {
+	c := newCluster(t)
+	config := c.renewing(c.config(withPlugin, "old"), withCertificate)
+	config.ExecProvider.Args = c.config(withPlugin, "other").ExecProvider.Args
+
+	if got := c.write(must.Get(rest.HTTPClientFor(config))); got != "refused" {
+		t.Errorf("the write got %q", got)
 	}
 }
 

@@ -37,7 +37,12 @@ const minLoadInterval = time.Second
 // certificate. So unless a transport is known to present the certificate of
 // config, a renewal only ever replaces the token or password of config.
 func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
+	// Copies of a config share its ExecProvider, so a program that changes the
+	// plugin of one copy would also change whose credentials are the original ones.
 	original := rest.CopyConfig(config)
+	original.ExecProvider = config.ExecProvider.DeepCopy()
+	loadedCertificate := loadCertificateFiles(original)
+
 	config.Wrap(func(base http.RoundTripper) http.RoundTripper {
 		return &renewingTransport{
 			load:           load,
@@ -45,7 +50,7 @@ func Credentials(config *rest.Config, load func() (*rest.Config, error)) {
 			originalHeader: authorizationHeader(original),
 			originalFile:   tokenFile{path: original.BearerTokenFile, read: os.ReadFile},
 			originalTLS:    original.TLSClientConfig,
-			isOriginalUser: certificateCheck(base, original),
+			isOriginalUser: certificateCheck(base, original, loadedCertificate),
 			current:        &authenticatedTransport{config: original, transport: base},
 		}
 	})
