@@ -129,6 +129,24 @@ func TestPair_keepsTheLabelsOfLargeOrdinarySecrets(t *testing.T) {
 	}
 }
 
+func TestPair_showsThatAHiddenLabelHasChanged(t *testing.T) {
+	settings := linesOf(400_000, 14, 24)
+	older := withMetadata(settings, "labels", map[string]any{"env": "staging", "team": "payments"})
+	newer := withMetadata(settings, "labels", map[string]any{"env": "canary", "team": "payments"})
+	redact.Pair(older, newer)
+
+	got, _ := json.Marshal(diff.Compare(older, newer))
+	if want := `[{"path":"metadata.labels.env","old":"REDACTED","new":"REDACTED/CHANGED"}]`; string(got) != want {
+		t.Errorf("the changes are %s; want %s", got, want)
+	}
+
+	// The object itself is printed after this call, with valid label values.
+	redact.Secret(newer)
+	if got := fmt.Sprint(newer["metadata"]); got != "map[labels:map[env:REDACTED team:REDACTED]]" {
+		t.Errorf("the metadata are %s", got)
+	}
+}
+
 func TestSecret_hidesOnlyTheLongestAnnotations(t *testing.T) {
 	annotations := map[string]any{
 		"a": strings.Repeat("a", 4090),

@@ -42,6 +42,9 @@ func (m *Marker) replacerFor(object map[string]any) replacer {
 	uid := fmt.Sprint(metadata["uid"])
 
 	return func(field, name string, value any) any {
+		if field == "labels" {
+			return Mask
+		}
 		if text, ok := value.(string); ok && isMask(text) {
 			return text
 		}

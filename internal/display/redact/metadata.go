@@ -33,11 +33,12 @@ func harmlessMetadata(versions ...map[string]any) map[string]bool {
 	return harmless
 }
 
-// labelTexts returns the values of the labels of all versions.
+// labelTexts returns the values of the labels of all versions, except for those
+// that are masked already.
 func labelTexts(versions []map[string]any) (texts []string) {
 	for _, secret := range versions {
 		for _, value := range metadataField(secret, "labels") {
-			if text, ok := value.(string); ok {
+			if text, ok := value.(string); ok && !isMask(text) {
 				texts = append(texts, text)
 			}
 		}

@@ -45,9 +45,9 @@ func Secret(secret map[string]any) {
 	maskSecret(secret, harmlessMetadata(secret), maskReplacer(nil))
 }
 
-// Pair is like Secret for two versions of one Secret. Where a value or an
-// annotation differs between them, the newer version gets MaskChanged instead
-// of Mask. So a diff of the results still shows which values have changed.
+// Pair is like Secret for two versions of one Secret. Where a value, a label or
+// an annotation differs between them, the newer version gets MaskChanged instead
+// of Mask. So a diff of the results still shows which of them have changed.
 func Pair(older, newer map[string]any) {
 	// Either version may contain a copy of the other's values. Searching them
 	// together also ensures that a text is hidden in both or in neither, so that
@@ -61,8 +61,8 @@ func Pair(older, newer map[string]any) {
 }
 
 // replacer is a function that returns the replacement for a value. field is
-// "data", "stringData" or "annotations". name is the value's key within that
-// field, or "" if the field is malformed and is replaced as a whole.
+// "data", "stringData", "labels" or "annotations". name is the value's key within
+// that field, or "" if the field is malformed and is replaced as a whole.
 type replacer func(field, name string, value any) any
 
 // maskReplacer returns a replacer that uses MaskChanged for a value that
@@ -80,7 +80,7 @@ func maskReplacer(older map[string]any) replacer {
 // valueOf returns the value at the place that field and name describe, as for a
 // replacer, and whether the object has such a value.
 func valueOf(object map[string]any, field, name string) (any, bool) {
-	if field == "annotations" {
+	if field == "labels" || field == "annotations" {
 		object, _ = object["metadata"].(map[string]any)
 	}
 
@@ -110,9 +110,7 @@ func maskSecret(secret map[string]any, harmless map[string]bool, replace replace
 	labels := metadataField(secret, "labels")
 	for name, value := range labels {
 		if text, ok := value.(string); ok && !harmless[text] {
-			// The other replacements contain a slash, which is not valid in a
-			// label value.
-			labels[name] = Mask
+			labels[name] = replace("labels", name, value)
 		}
 	}
 }
