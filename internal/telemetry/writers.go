@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"encoding/json"
+	"math"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -27,13 +28,25 @@ import (
 //
 // Writers is quick enough for an event handler: see maxComparedFields.
 func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
+	return c.writersWithin(maxComparedFields)
+}
+
+// ExactWriters is like Writers, but compares field sets of any size. That costs
+// about as much as decoding both objects into maps, so it is not for event
+// handlers.
+func (c *Cause) ExactWriters() (entries []metav1.ManagedFieldsEntry, certain bool) {
+	return c.writersWithin(math.MaxInt)
+}
+
+// writersWithin implements Writers. It decodes at most budget bytes of field sets.
+func (c *Cause) writersWithin(budget int) (entries []metav1.ManagedFieldsEntry, certain bool) {
 	// A request to delete an object with finalizers only sets its
 	// deletionTimestamp, which no manager owns.
 	isDeletion := c.New == nil || (c.Old != nil && c.Old.Deleting() != c.New.Deleting())
 	if isDeletion {
 		return nil, false
 	}
-	return writersBetween(managedFields(c.Old), managedFields(c.New))
+	return writersBetween(managedFields(c.Old), managedFields(c.New), budget)
 }
 
 // maxComparedFields limits the bytes of field sets that one call of Writers
@@ -44,9 +57,9 @@ func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
 // the limit. So a writer is recognized at any size if its entry has a new time.
 const maxComparedFields = 16 << 10
 
-// writersBetween implements Writers for the managedFields of two versions.
+// writersBetween is writersWithin for the managedFields of two versions.
 func writersBetween(
-	before, after []metav1.ManagedFieldsEntry,
+	before, after []metav1.ManagedFieldsEntry, budget int,
 ) (entries []metav1.ManagedFieldsEntry, certain bool) {
 	byWriter := make(map[writer]metav1.ManagedFieldsEntry, len(before))
 	for _, e := range before {
@@ -59,7 +72,6 @@ func writersBetween(
 	var changed []metav1.ManagedFieldsEntry
 	var newest []metav1.ManagedFieldsEntry  // the unchanged entries with the latest time
 	mayHaveLost := len(after) < len(before) // an entry disappears with its last field
-	budget := maxComparedFields
 	for _, e := range after {
 		old, known := byWriter[writerOf(e)]
 		if !known || !e.Time.Equal(old.Time) {

@@ -4,6 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -40,11 +42,24 @@ func (m *fieldManager) learnAuthor(cause *telemetry.Cause) Author {
 	if !cause.IsChange() {
 		return Foreign
 	}
+	return m.learnFrom(cause.Writers())
+}
 
+// learnExactAuthor is learnAuthor for the input of a run. A program may skip its
+// own changes, so the answer must hold for field sets of any size. That makes it
+// too slow for an event handler.
+func (m *fieldManager) learnExactAuthor(cause *telemetry.Cause) Author {
+	if !cause.IsChange() {
+		return Foreign
+	}
+	return m.learnFrom(cause.ExactWriters())
+}
+
+// learnFrom implements learnAuthor for the results of Cause.Writers.
+func (m *fieldManager) learnFrom(writers []metav1.ManagedFieldsEntry, certain bool) Author {
 	// The times in managedFields have whole seconds, so a write may leave no
 	// trace there. certain is then false, and writers holds the latest managers
 	// as candidates. A deletion has no writers at all.
-	writers, certain := cause.Writers()
 	own := 0
 	for _, w := range writers {
 		if w.Manager == m.name {

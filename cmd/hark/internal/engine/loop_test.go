@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,30 @@ func TestHotLoop_isReportedOnceAndSlowedDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRequest_marksAnOwnChangeOfManyFieldsWithinOneSecond(t *testing.T) {
+	owning := func(n int) map[string]any {
+		fields := map[string]any{}
+		for i := range n {
+			fields["f:setting-"+strconv.Itoa(i)] = map[string]any{}
+		}
+		return map[string]any{"managedFields": []any{map[string]any{
+			"manager": "hark-run", "operation": "Apply", "time": "1999-01-01T00:00:00Z", "fieldsV1": fields,
+		}}}
+	}
+
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{}, nil)
+		w.set(pods, "a", owning(5000))
+		w.expectRuns(1)
+		w.set(pods, "a", owning(5001))
+		w.expectRuns(2)
+
+		if !w.requests()[1].Causes[0].Own {
+			t.Error("the change is not marked as the program's own")
+		}
+	})
 }
 
 func TestRequeueAfter_isExactAndNoHotLoop(t *testing.T) {

@@ -113,7 +113,7 @@ func (e *Engine) describeCause(c *telemetry.Cause, r *controller.Reconcile) hook
 		Type:  c.Type,
 		Cause: string(c.Reason),
 		Time:  c.Received.UTC(),
-		Own:   e.manager.learnAuthor(c) == Own,
+		Own:   e.manager.learnExactAuthor(c) == Own,
 	}
 
 	// ReasonProgram comes from Engine.Requeue, as when a person asks for a run on
