@@ -48,7 +48,7 @@ func showsField(name string) bool {
 
 	// Some operators publish a credential in the status, and the user has not
 	// asked to see it.
-	for _, suffix := range [...]string{"password", "secret", "token"} {
+	for _, suffix := range [...]string{"key", "password", "secret", "token"} {
 		if strings.HasSuffix(strings.ToLower(name), suffix) {
 			return false
 		}

@@ -137,7 +137,7 @@ func TestOf_showsTheFieldsOfAnUnknownStatus(t *testing.T) {
 		{`{"a":"` + long + `","b":1e300,"` + long + `":1,"zone":"a"}`, "zone=a"},
 		{`{"a":"\u001b[2J","b":"1\n2","c\u202e":1,"d e":1,"f=g":1,"":1,"zone":"a"}`, "zone=a"},
 		{`{"observedGeneration":7,"lastSync":"2026-03-01T10:00:00Z","zone":"a"}`, "zone=a"},
-		{`{"adminPassword":"a","clientSecret":"b","token":"c","secretName":"tls"}`, "secretName=tls"},
+		{`{"adminPassword":"a","apiKey":"k","clientSecret":"b","token":"c","secretName":"tls"}`, "secretName=tls"},
 		{`{"observedGeneration":7}`, ""},
 		{`"text"`, ""},
 
