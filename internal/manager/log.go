@@ -105,8 +105,8 @@ func failureHint(ended *controller.Reconcile) string {
 
 	// The error of an interrupted reconcile is not the program's choice.
 	if ended.Result.RequeueAfter > 0 && ended.Outcome != workqueue.Interrupted {
-		hints = append(hints, "RequeueAfter is ignored if there is an error, "+
-			"so use only hark.RetryAfter(err, pause) to set the delay of a retry")
+		hints = append(hints, "RequeueAfter is ignored if there is an error; "+
+			"to set the delay of a retry, return hark.RetryAfter(err, pause) instead")
 	}
 	return strings.Join(hints, "; ")
 }
