@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"fmt"
 	"hash/maphash"
 	"strings"
@@ -51,6 +50,9 @@ type Fight struct {
 	// has made it in a row.
 	Change  telemetry.Cause
 	Repeats int
+	// Fields is the result of Change.ChangedFields, which is costly to repeat for
+	// each key. It must not be modified.
+	Fields []string
 	// Writer is the field manager of the last other writer, or "" if that is not
 	// known.
 	Writer string
@@ -70,7 +72,7 @@ type fights struct {
 	// examined is the newest change that had to be decoded. The two functions
 	// return hashOfChange and writerOf for it, and do that work at most once.
 	examined       telemetry.Cause
-	examinedHash   func() (hash uint64, field string)
+	examinedHash   func() (hash uint64, fields []string)
 	examinedWriter func() string
 }
 
@@ -140,21 +142,30 @@ func (f *fights) record(
 		}
 	}
 
-	if state.changes >= fightThreshold {
-		// The entry may stay for long, so it must not keep the objects in memory.
-		_, field := f.examinedHash()
-		f.current.note(id, telemetry.Fight{
-			Key:    k.Key.Clone(),
-			Kind:   cause.Kind,
-			Object: cause.Key.Clone(),
-			Field:  strings.Clone(shorten.Middle(field, maxFieldBytes)),
-			Writer: state.writer,
-		})
-	}
 	f.histories.Set(id, state)
+	if state.changes < fightThreshold {
+		return Fight{}, false
+	}
 
-	fight = Fight{Change: *cause, Repeats: fightRepeats, Writer: state.writer}
+	_, fields := f.examinedHash()
+	fight = Fight{Change: *cause, Repeats: fightRepeats, Fields: fields, Writer: state.writer}
+	f.current.note(id, statusOfFight(k, &fight))
 	return fight, state.changes == fightThreshold
+}
+
+// statusOfFight describes a fight for the observers. The result may be kept for
+// long, so it shares no memory with the objects.
+func statusOfFight(k Key, fight *Fight) telemetry.Fight {
+	status := telemetry.Fight{
+		Key:    k.Key.Clone(),
+		Kind:   fight.Change.Kind,
+		Object: fight.Change.Key.Clone(),
+		Writer: fight.Writer,
+	}
+	if len(fight.Fields) > 0 {
+		status.Field = strings.Clone(shorten.Middle(fight.Fields[0], maxFieldBytes))
+	}
+	return status
 }
 
 // examine makes a change the examined one. An event may concern many keys, and
@@ -164,7 +175,7 @@ func (f *fights) examine(cause telemetry.Cause) {
 		return
 	}
 	f.examined = cause
-	f.examinedHash = sync.OnceValues(func() (uint64, string) { return hashOfChange(&cause) })
+	f.examinedHash = sync.OnceValues(func() (uint64, []string) { return hashOfChange(&cause) })
 	f.examinedWriter = sync.OnceValue(func() string { return writerOf(&cause) })
 }
 
@@ -195,23 +206,23 @@ const unknownChange = 0
 // hashOfChange returns the same number for changes that set the same fields to
 // the same values. All creations hash alike, and so do all deletions. It
 // returns unknownChange if the objects cannot be decoded, or show no
-// difference. field is the path of the first changed field, or "".
-func hashOfChange(cause *telemetry.Cause) (hash uint64, field string) {
+// difference. fields holds the paths of the changed fields.
+func hashOfChange(cause *telemetry.Cause) (hash uint64, fields []string) {
 	if cause.Type != watch.EventModified {
-		return maphash.String(fightSeed, string(cause.Type)), ""
+		return maphash.String(fightSeed, string(cause.Type)), nil
 	}
 
 	// The generation is left out, because it grows with each change of the spec,
 	// and would make equal changes look different.
 	var text []byte
 	for _, change := range diff.Compare(cause.DecodeVersions()) {
+		fields = append(fields, change.Path)
 		if change.Path != "metadata.generation" {
 			text = fmt.Appendln(text, change.Path, change.New)
-			field = cmp.Or(field, change.Path)
 		}
 	}
 	if len(text) == 0 {
-		return unknownChange, ""
+		return unknownChange, fields
 	}
-	return maphash.Bytes(fightSeed, text), field
+	return maphash.Bytes(fightSeed, text), fields
 }

@@ -65,6 +65,25 @@ func TestFights_decodeAnEventOnceForAllItsKeys(t *testing.T) {
 	})
 }
 
+func TestFights_nameTheChangedFieldsForEachKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f fights
+		var reported []string
+		for range fightThreshold + 1 {
+			cause := resizeOf(t, "shared", 0)
+			for i := range 2 {
+				if fight, isNew := f.record(numberedKey(i), cause, workqueue.PerhapsSelf); isNew {
+					reported = append(reported, fight.Fields...)
+				}
+			}
+		}
+
+		if got := fmt.Sprint(reported, " ", f.status()[0].Field); got != "[data.size data.size] data.size" {
+			t.Errorf("the reports and the status name %s", got)
+		}
+	})
+}
+
 func TestFights_keepNoObjectsForTheirStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const count, padding = 30, 200_000

@@ -148,14 +148,15 @@ func setLogHooks(o *controller.Options, log func() *slog.Logger) {
 	// next one: see workqueue.Pace.
 	o.OnLoop = func(key controller.Key, loop workqueue.Loop, cause telemetry.Cause) {
 		line := log().With("key", key.Key, "reconciles", loop.Runs, "rest", loop.Rest)
-		line = withChange(line, cause)
+		line = withChange(line, cause, cause.ChangedFields())
 		line.Warn("hot loop: each reconcile causes the next one, slowing the key down; write only what differs")
 	}
 
 	// In a "fight", another writer keeps undoing what the reconciles of a key
 	// write.
 	o.OnFight = func(key controller.Key, fight controller.Fight) {
-		line := withChange(log().With("key", key.Key, "repeats", fight.Repeats), fight.Change)
+		line := log().With("key", key.Key, "repeats", fight.Repeats)
+		line = withChange(line, fight.Change, fight.Fields)
 		if fight.Writer != "" {
 			line = line.With("writer", fight.Writer)
 		}
@@ -187,11 +188,11 @@ const maxLoggedFields = 5
 
 // withChange adds the object and the names of the changed fields to a logger. It
 // leaves out their values, which may be those of a Secret.
-func withChange(log *slog.Logger, cause telemetry.Cause) *slog.Logger {
+func withChange(log *slog.Logger, cause telemetry.Cause, fields []string) *slog.Logger {
 	if cause.Kind != nil {
 		log = log.With("object", cause.Kind.String()+"/"+cause.Key.String(), "event", cause.Type)
 	}
-	if fields := cause.ChangedFields(); len(fields) > 0 {
+	if len(fields) > 0 {
 		log = log.With("fields", strings.Join(fields[:min(len(fields), maxLoggedFields)], ", "))
 	}
 	return log

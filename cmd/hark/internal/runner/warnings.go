@@ -57,7 +57,8 @@ func (r *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause tel
 	line := text.Printable(say(text.HotLoop,
 		"key", k.String(), "runs", strconv.Itoa(loop.Runs-1), "pause", loop.Rest.String()))
 	if cause.IsChange() {
-		line += "\n    " + text.Printable(say(text.HotLoopCause, "change", r.describeChange(cause)))
+		change := r.describeChange(cause, cause.ChangedFields())
+		line += "\n    " + text.Printable(say(text.HotLoopCause, "change", change))
 	}
 	r.env.Log(line + "\ntry: " + say(text.TryCompareFirst))
 }
@@ -65,8 +66,9 @@ func (r *reporter) printHotLoop(k controller.Key, loop workqueue.Loop, cause tel
 // printFight reports a change of the program that another writer keeps undoing.
 func (r *reporter) printFight(k controller.Key, fight controller.Fight) {
 	say := r.env.Say
+	change := r.describeChange(fight.Change, fight.Fields)
 	line := text.Printable(say(text.Fight, "key", k.String(),
-		"repeats", strconv.Itoa(fight.Repeats), "change", r.describeChange(fight.Change)))
+		"repeats", strconv.Itoa(fight.Repeats), "change", change))
 	if fight.Writer != "" {
 		line += "\n    " + text.Printable(say(text.FightWriter, "writer", fight.Writer))
 	}
@@ -74,10 +76,10 @@ func (r *reporter) printFight(k controller.Key, fight controller.Fight) {
 }
 
 // describeChange names the object and the changed fields of a change.
-func (r *reporter) describeChange(cause telemetry.Cause) string {
+func (r *reporter) describeChange(cause telemetry.Cause, fields []string) string {
 	key := controller.Key{Resource: cause.Kind.String(), Key: cause.Key}
 	changed := key.String() + " " + string(cause.Type)
-	if fields := cause.ChangedFields(); len(fields) > 0 {
+	if len(fields) > 0 {
 		changed += ": " + r.env.Lang.List(fields[:min(len(fields), maxListed)])
 	}
 	return changed
