@@ -81,7 +81,7 @@ const (
 )
 
 // addParkedAbsent records that a key without an object is parked. If there are
-// too many such keys, it forgets the oldest ones.
+// too many such keys, it forgets some of the others.
 func (c *Controller) addParkedAbsent(k Key) {
 	for _, evicted := range c.pushParkedAbsent(k) {
 		c.forgetParkedAbsent(evicted)
@@ -107,27 +107,41 @@ func (c *Controller) forgetParkedAbsent(k Key) {
 }
 
 // pushParkedAbsent puts a key at the end of parkedAbsent. To make room for it, it
-// first removes keys from the front, and returns those.
+// first removes other keys, and returns those.
 func (c *Controller) pushParkedAbsent(k Key) (evicted []Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
-	for len(c.parkedAbsent) >= maxParkedAbsent || nameBytes(c.parkedAbsent) > maxParkedAbsentBytes {
-		evicted = append(evicted, c.parkedAbsent[0])
-		c.parkedAbsent = slices.Delete(c.parkedAbsent, 0, 1)
+	remove := func(k Key) {
+		c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
+	}
+	remove(k)
+
+	// The longest keys go first, so that a few of them displace no ordinary ones.
+	for totalLength(c.parkedAbsent) > maxParkedAbsentBytes {
+		longest := slices.MaxFunc(c.parkedAbsent, func(a, b Key) int { return lengthOf(a) - lengthOf(b) })
+		remove(longest)
+		evicted = append(evicted, longest)
+	}
+	if len(c.parkedAbsent) == maxParkedAbsent {
+		oldest := c.parkedAbsent[0]
+		remove(oldest)
+		evicted = append(evicted, oldest)
 	}
 
 	c.parkedAbsent = append(c.parkedAbsent, k)
 	return evicted
 }
 
-// nameBytes returns the total length of the namespaces and names of keys.
-func nameBytes(keys []Key) (bytes int) {
+// lengthOf returns the bytes of a key's namespace and name.
+func lengthOf(k Key) int { return len(k.Namespace) + len(k.Name) }
+
+// totalLength returns the sum of lengthOf over keys.
+func totalLength(keys []Key) (total int) {
 	for _, k := range keys {
-		bytes += len(k.Namespace) + len(k.Name)
+		total += lengthOf(k)
 	}
-	return bytes
+	return total
 }
 
 // NamesByNamespace groups keys for log messages. It iterates over their

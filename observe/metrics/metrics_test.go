@@ -72,6 +72,9 @@ func TestCollector_keepsFewParkedKeysWithoutAnObject(t *testing.T) {
 		})
 		rig.Start(t, c)
 		rig.Settle(time.Second)
+		ordinary := hark.Key{Namespace: "default", Name: "ordinary"}
+		rig.Must(t, c.Enqueue(ordinary, 0))
+		rig.Settle(time.Second)
 		before := heaptest.Live()
 
 		for i := range 100 {
@@ -83,6 +86,9 @@ func TestCollector_keepsFewParkedKeysWithoutAnObject(t *testing.T) {
 
 		if kept := heaptest.Live() - before; kept > 5<<20 {
 			t.Errorf("%d MiB are kept of names that had 19 MiB", kept>>20)
+		}
+		if !c.Unpark(ordinary) {
+			t.Error("the long keys have displaced an ordinary one")
 		}
 	})
 }
