@@ -57,7 +57,18 @@ func certificateCheck(base http.RoundTripper, config *rest.Config, loaded *tls.C
 // loadCertificateFiles returns the certificate that the files of config hold now.
 // It returns nil if config has no such files, or they cannot be read.
 func loadCertificateFiles(config *rest.Config) *tls.Config {
-	certificate, err := tls.LoadX509KeyPair(config.CertFile, config.KeyFile)
+	if config.CertFile == "" {
+		return nil
+	}
+
+	// The key may be in a file or in the configuration.
+	loaded := &rest.Config{TLSClientConfig: config.TLSClientConfig}
+	loaded.CAFile = ""
+	if rest.LoadTLSFiles(loaded) != nil {
+		return nil
+	}
+
+	certificate, err := tls.X509KeyPair(loaded.CertData, loaded.KeyData)
 	if err != nil {
 		return nil
 	}

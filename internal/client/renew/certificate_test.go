@@ -176,7 +176,15 @@ func TestCredentials_renewAfterTheOldFilesAreGone(t *testing.T) {
 }
 
 func TestCredentials_renewACopyThatHasLoadedTheOldFiles(t *testing.T) {
-	for name, logIn := range map[string]login{"certificate": withCertificate, "files": withFiles} {
+	withOneFile := func(c *cluster, config *rest.Config, user string) {
+		certificate, key := certificateOf(c.t, user)
+		config.CertFile = c.newFile(certificate)
+		config.KeyData = key
+	}
+
+	for name, logIn := range map[string]login{
+		"certificate": withCertificate, "files": withFiles, "one file": withOneFile,
+	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			old := c.config(logIn, "old")
