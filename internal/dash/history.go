@@ -102,11 +102,15 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 	}
 
 	// Asking a redact.Error for its text starts the search for Secrets, which
-	// would delay the worker that calls this function. So keep its function, and
-	// let errorText call that on demand. The error itself may be of any size.
+	// would delay the worker that calls this function. So keep a function, which
+	// errorText calls on demand. It must not refer to the error, which may be of any
+	// size.
 	//nolint:errorlint // an error that wraps it has a text of its own
 	if redacted, ok := ended.Err.(*redact.Error); ok {
 		run.redactedError = redacted.Text
+		if redacted.Detach != nil {
+			run.redactedError = redacted.Detach()
+		}
 		run.rawError = truncate(redacted.Cause.Error())
 	} else if run.failed {
 		run.rawError = truncate(ended.Err.Error())

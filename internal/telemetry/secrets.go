@@ -75,32 +75,40 @@ func (s *Secrets) Add(kind *kube.Kind, objects ...*wire.Object) {
 // maxSecretBytes or cannot be decoded, the values are unknown, so the whole
 // text is withheld. So is a text that exceeds maxErrorBytes.
 func (s *Secrets) Hide(err error) error {
-	// The text is computed later and without the lock, so it needs its own map.
 	s.mu.Lock()
-	bytes := s.bytes
-	read := maps.Clone(s.read)
-	s.mu.Unlock()
+	defer s.mu.Unlock()
 
-	if err == nil || bytes == 0 {
+	if err == nil || s.bytes == 0 {
 		return err
 	}
 
-	// The dashboard keeps the functions below for a long time. They must not refer
-	// to err, which may be of any size.
+	// The text is computed later and without the lock, so it needs its own map.
+	read := maps.Clone(s.read)
+	detach := sync.OnceValue(func() func() string { return redactedTextFunc(err, read) })
+	return &redact.Error{
+		Cause:  err,
+		Text:   func() string { return detach()() },
+		Detach: detach,
+	}
+}
+
+// redactedTextFunc returns a function that returns the text of err without the
+// values of some Secrets. read is nil if those are too large. The function does not
+// refer to err, which may be of any size, and searches only at its first call.
+func redactedTextFunc(err error, read map[*wire.Object]*kube.Kind) func() string {
 	text := err.Error()
 	withheld := withheldText(err)
-	if bytes > maxSecretBytes || len(text) > maxErrorBytes {
-		return &redact.Error{Cause: err, Text: func() string { return withheld }}
+	if read == nil || len(text) > maxErrorBytes {
+		return func() string { return withheld }
 	}
 
-	search := func() string {
+	return sync.OnceValue(func() string {
 		secrets, ok := decodeSecrets(read)
 		if !ok {
 			return withheld
 		}
 		return redact.Text(text, secrets...)
-	}
-	return &redact.Error{Cause: err, Text: sync.OnceValue(search)}
+	})
 }
 
 // decodeSecrets decodes Secrets for package redact. ok is false if one of them

@@ -102,6 +102,10 @@ type Error struct {
 	// Text returns the redacted message. It is a function so that the search,
 	// which may take milliseconds, runs only if somebody reads the message.
 	Text func() string
+	// Detach returns a function like Text that does not keep Cause in memory. It
+	// reads the message of Cause, but does not search it yet. Detach may be nil if
+	// Text does not refer to Cause either.
+	Detach func() func() string
 }
 
 // Error returns the redacted message.
