@@ -57,11 +57,11 @@ func certificateCheck(base http.RoundTripper, config *rest.Config, loaded *tls.C
 // loadCertificateFiles returns the certificate that the files of config hold now.
 // It returns nil if config has no such files, or they cannot be read.
 func loadCertificateFiles(config *rest.Config) *tls.Config {
-	if config.CertFile == "" {
+	if config.CertFile == "" && config.KeyFile == "" {
 		return nil
 	}
 
-	// The key may be in a file or in the configuration.
+	// Either the certificate or its key may be embedded instead.
 	loaded := &rest.Config{TLSClientConfig: config.TLSClientConfig}
 	loaded.CAFile = ""
 	if rest.LoadTLSFiles(loaded) != nil {

@@ -176,14 +176,20 @@ func TestCredentials_renewAfterTheOldFilesAreGone(t *testing.T) {
 }
 
 func TestCredentials_renewACopyThatHasLoadedTheOldFiles(t *testing.T) {
-	withOneFile := func(c *cluster, config *rest.Config, user string) {
+	withCertificateFile := func(c *cluster, config *rest.Config, user string) {
 		certificate, key := certificateOf(c.t, user)
 		config.CertFile = c.newFile(certificate)
 		config.KeyData = key
 	}
+	withKeyFile := func(c *cluster, config *rest.Config, user string) {
+		certificate, key := certificateOf(c.t, user)
+		config.CertData = certificate
+		config.KeyFile = c.newFile(key)
+	}
 
 	for name, logIn := range map[string]login{
-		"certificate": withCertificate, "files": withFiles, "one file": withOneFile,
+		"certificate": withCertificate, "files": withFiles,
+		"certificate file": withCertificateFile, "key file": withKeyFile,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
