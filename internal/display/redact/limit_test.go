@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // linesOf returns about size bytes of lines. Each has random words of the given
@@ -55,6 +56,7 @@ func withMetadata(value, field string, texts map[string]any) map[string]any {
 }
 
 func TestSecret_doesLittleMoreWorkForACraftedSecret(t *testing.T) {
+	heaptest.SkipIfRace(t)
 	cost := func(value string, annotations map[string]any) int {
 		annotations["note"] = "some text"
 		secret := withMetadata(value, "annotations", annotations)
@@ -83,7 +85,12 @@ func TestSecret_doesLittleMoreWorkForACraftedSecret(t *testing.T) {
 
 // The password comes last, so that a limit is reached before it is found.
 func TestLimits_letNoValueThrough(t *testing.T) {
-	for _, size := range []int{100, 3_000, 5_000, 100_000, 380_000} {
+	sizes := []int{100, 3_000, 5_000, 100_000}
+	if !testing.Short() {
+		sizes = append(sizes, 380_000)
+	}
+
+	for _, size := range sizes {
 		for name, test := range map[string]struct{ value, text string }{
 			"short chains": {chains(size, 16) + "password=hunter22", "it is hunter22"},
 			"long chains":  {chains(size, 1000) + "password=hunter22", "it is hunter22"},
@@ -112,6 +119,7 @@ func TestLimits_letNoValueThrough(t *testing.T) {
 }
 
 func TestPair_keepsTheLabelsOfLargeOrdinarySecrets(t *testing.T) {
+	randtest.SkipIfShort(t)
 	for name, value := range map[string]string{
 		"Helm release":           helmRelease(1_000_000),
 		"bundle of certificates": linesOf(900_000, 64),

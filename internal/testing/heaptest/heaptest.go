@@ -5,7 +5,9 @@ package heaptest
 
 import (
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"testing"
 	"time"
 )
@@ -60,5 +62,16 @@ func CollectUntil(t *testing.T, what string, done func() bool) {
 		}
 		runtime.GC()
 		runtime.Gosched()
+	}
+}
+
+// SkipIfRace skips a test under the race detector, which makes a sync.Pool drop
+// items at random. Code that uses a pool, such as a regular expression, then
+// allocates far more than it does in a program.
+func SkipIfRace(t *testing.T) {
+	t.Helper()
+	info, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector changes what is allocated")
 	}
 }
