@@ -55,8 +55,9 @@ func OwnsObject(example runtime.Object) Watch {
 // one that was not found is created, and when one enters or leaves the result of
 // a List. An update does so only if all filters return true: see Options.Filter.
 //
-// Hark remembers the reads of the last successful reconcile, and of any that
-// have failed since then. See
+// Hark remembers the reads of the last successful reconcile, and of all that
+// have failed since then. Only if the reads that just the earlier failures have
+// made exceed about 1 MiB, or 4,000 Gets, does it drop those and log a warning. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
 	w := watchOfType(filters)

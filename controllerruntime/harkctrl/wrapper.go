@@ -14,6 +14,7 @@ import (
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -241,7 +242,9 @@ func (w *Wrapper) reconcile(
 	// what this call has recorded must then be dropped again.
 	hasSucceeded := false
 	defer func() {
-		w.tracker.EndRun(key, hasSucceeded)
+		if hasDropped := w.tracker.EndRun(key, hasSucceeded); hasDropped {
+			log.FromContext(ctx).Info(reads.DroppedMessage, "hint", reads.DroppedHint)
+		}
 		w.forgetIfGone(key.Key)
 	}()
 

@@ -147,7 +147,7 @@ func TestWrapper_reconcilesTheReadersOfAList(t *testing.T) {
 	}
 }
 
-func TestWrapper_keepsTheReadsOfTheLastSuccessAndTheLastFailure(t *testing.T) {
+func TestWrapper_keepsAllReadsSinceTheLastSuccess(t *testing.T) {
 	randtest.Run(t, 10, func(t *testing.T, seed uint64) {
 		for _, o := range []harkctrl.WrapOptions{readsSecrets, demandsSecrets} {
 			inWorld(t, func(w *world) { w.compareReadsWithAModel(o, rand.New(rand.NewPCG(seed, 0))) })
@@ -170,7 +170,7 @@ func (w *world) compareReadsWithAModel(o harkctrl.WrapOptions, random *rand.Rand
 	w.start(mgr)
 	w.expect("a")
 
-	var success, failure string // the model: what each of the two has read
+	sinceSuccess := map[string]bool{} // the model: what the last success and later failures have read
 	for step := range 20 {
 		read := names[random.IntN(len(names))]
 		fails := random.IntN(4) > 0
@@ -181,13 +181,13 @@ func (w *world) compareReadsWithAModel(o harkctrl.WrapOptions, random *rand.Rand
 		}))
 		w.expect("a")
 
-		failure = read
 		if !fails {
-			success = read
+			clear(sinceSuccess)
 		}
+		sinceSuccess[read] = true
 		for _, name := range names {
 			w.label(secrets[name], "step", fmt.Sprint(step))
-			if name == success || name == failure {
+			if sinceSuccess[name] {
 				w.expect("a")
 			} else {
 				w.expect()
@@ -196,7 +196,48 @@ func (w *world) compareReadsWithAModel(o harkctrl.WrapOptions, random *rand.Rand
 	}
 }
 
-// followsItsAnnotations returns a Reconciler that reads the Secret that the
+func TestWrapper_dropsTheReadsOfEarlierFailuresOnlyBeyondTheLimit(t *testing.T) {
+	for _, o := range []harkctrl.WrapOptions{readsSecrets, demandsSecrets} {
+		for count, isKept := range map[int]bool{4000: true, 5500: false} {
+			inWorld(t, func(w *world) {
+				object := w.createConfigMap("a")
+				mgr := w.newManager(ctrl.Options{})
+				w.buildWrapped(mgr, o, w.followsItsAnnotations(mgr))
+				w.start(mgr)
+				w.expect("a")
+
+				reconcileWith := func(read string, fails bool) {
+					w.check(w.server.Change(w.Context(), object, func() {
+						object.Annotations = map[string]string{"read": read, "fails": fmt.Sprint(fails)}
+					}))
+					w.expect("a")
+				}
+				var many strings.Builder
+				for n := range count {
+					fmt.Fprint(&many, " early-", n)
+				}
+				reconcileWith("success", false)
+				reconcileWith(many.String(), true)
+				reconcileWith("last", true)
+
+				for name, wakes := range map[string]bool{"success": true, "early-0": isKept, "last": true} {
+					w.createSecret(name)
+					if wakes {
+						w.expect("a")
+					} else {
+						w.expect()
+					}
+				}
+				log := fmt.Sprint(w.log.take())
+				if isLogged := strings.Contains(log, "reads of its earlier failures"); isLogged == isKept {
+					t.Errorf("after %d Gets, the log is: %s", count, log)
+				}
+			})
+		}
+	}
+}
+
+// followsItsAnnotations returns a Reconciler that reads the Secrets that the
 // annotation "read" names. It returns a terminal error if "fails" is true.
 func (w *world) followsItsAnnotations(mgr ctrl.Manager) reconcile.Func {
 	return func(ctx context.Context, r ctrl.Request) (ctrl.Result, error) {
@@ -206,7 +247,7 @@ func (w *world) followsItsAnnotations(mgr ctrl.Manager) reconcile.Func {
 			return ctrl.Result{}, err
 		}
 
-		if name := object.Annotations["read"]; name != "" {
+		for name := range strings.FieldsSeq(object.Annotations["read"]) {
 			_ = mgr.GetClient().Get(ctx, keyOf(name), &corev1.Secret{})
 		}
 		if object.Annotations["fails"] == "true" {

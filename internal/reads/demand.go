@@ -244,6 +244,10 @@ func (k *Kind) retain(r *read, entry *keptContent) {
 		k.retainedBy[r] = map[*keptContent]bool{}
 	}
 	k.retainedBy[r][entry] = true
+
+	if r.list != nil {
+		r.list.mostRetained = max(r.list.mostRetained, len(k.retainedBy[r]))
+	}
 }
 
 // drop removes the kept content of an object, however many reads retain it. The

@@ -117,7 +117,7 @@ func (k *Kind) addList(id hash, q *Query) *read {
 	})
 
 	r := &read{id: id, kind: k}
-	r.list = &list{Query: q, indexEntries: make([]indexEntry, len(indexKeys))}
+	r.list = &list{Query: q, querySize: q.size(), indexEntries: make([]indexEntry, len(indexKeys))}
 	for i, indexKey := range indexKeys {
 		r.list.indexEntries[i] = indexEntry{
 			read:     r,

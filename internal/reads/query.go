@@ -99,6 +99,27 @@ func (q *Query) clone() *Query {
 	return c
 }
 
+// size estimates the bytes that a recorded query takes, together with its entries
+// in Kind.listIndex.
+func (q *Query) size() int {
+	const overhead = 80 // of each term and each value
+
+	size := len(q.Namespace) + len(q.Owner)
+	for _, selector := range q.Selectors {
+		requirements, _ := selector.Requirements()
+		for _, r := range requirements {
+			size += overhead + len(r.Key())
+			for _, value := range r.ValuesUnsorted() {
+				size += overhead + len(value)
+			}
+		}
+	}
+	for _, f := range q.Fields {
+		size += overhead + len(f.Value)
+	}
+	return size
+}
+
 // describeTerms returns all terms but the namespace as text for observers, such
 // as "app=web, node=node-1, owner=UID".
 //

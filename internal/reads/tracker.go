@@ -108,9 +108,9 @@ type dependency struct {
 	previous, next *dependency
 }
 
-// read is a Get or a List, shared by all keys that have made it. Only first and
-// the positions in list.indexEntries change after it is created, so the rest
-// may be read without the lock.
+// read is a Get or a List, shared by all keys that have made it. Only first,
+// list.mostRetained and the positions in list.indexEntries change after it is
+// created, so the rest may be read without the lock.
 type read struct {
 	id    hash // from Kind.objectID or Query.id
 	kind  *Kind
@@ -122,7 +122,27 @@ type read struct {
 // list is the part of a read that only a List has. Its query does not change.
 type list struct {
 	*Query
+	querySize    int // the result of Query.size
 	indexEntries []indexEntry
+
+	// mostRetained is the largest number of objects that the List has retained at
+	// the same time, if its kind is read on demand. Its map in Kind.retainedBy
+	// stays that large. Tracker.mu guards it.
+	mostRetained int
+}
+
+// size estimates the bytes that a read takes. It leaves out the content of objects
+// on demand, which is stored once however many reads need it. The caller holds
+// Tracker.mu.
+func (r *read) size() int {
+	const (
+		perRead     = 200 // with its dependency, and its entries in the tracker's maps
+		perRetained = 64  // for the link to an object, and the link back
+	)
+	if r.list == nil {
+		return perRead + len(r.name)
+	}
+	return perRead + r.list.querySize + perRetained*r.list.mostRetained
 }
 
 // indexEntry is the place of a list in Kind.listIndex, under one of its index
@@ -259,35 +279,68 @@ func (t *Tracker) ForgetIf(k resourcekey.Key, isGone func() bool) {
 	}
 }
 
+// maxEarlierFailureBytes limits the reads that only the earlier failures of a key
+// have made. Without a limit, they would pile up for as long as the key fails and
+// its object keeps naming other things to read. It is enough for about 4,000 Gets.
+const maxEarlierFailureBytes = 1 << 20
+
+// DroppedMessage and DroppedHint are for the log, if EndRun has dropped reads.
+const (
+	DroppedMessage = "a key keeps failing and reading new things, so the reads of its earlier failures no longer wake it"
+	DroppedHint    = "fix the cause of the failures; if the key is not retried, change its object to run it again"
+)
+
 // EndRun closes the Run of a key, if Begin has opened one. After a success, the
-// new reads replace all earlier ones. After a failure, those of the last success
-// stay too, because the reconcile may not have got as far as repeating them.
+// new reads replace all earlier ones. After a failure, the earlier ones stay too,
+// because the reconcile may not have got as far as repeating them.
 //
-// The reads of earlier failures never stay. They would pile up for as long as a
-// key fails and its object keeps naming other objects to read.
-func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) {
+// The exception is the reads that only earlier failures have made. Once these
+// exceed maxEarlierFailureBytes, EndRun drops them all and returns true, which the
+// caller should log.
+func (t *Tracker) EndRun(k resourcekey.Key, hasSucceeded bool) (hasDropped bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.readers.At(k)
 	if r == nil {
-		return
+		return false
 	}
 
-	if r.seen != nil {
-		t.closeRun(r, hasSucceeded)
+	switch {
+	case r.seen == nil:
+		// No Run is open.
+	case hasSucceeded:
+		t.closeRun(r, 0)
+		r.fromSuccess = len(r.dependencies)
+	case r.earlierFailureBytes() > maxEarlierFailureBytes:
+		t.closeRun(r, r.fromSuccess)
+		hasDropped = true
+	default:
+		t.closeRun(r, len(r.dependencies))
 	}
+
 	if len(r.dependencies) == 0 {
 		t.removeReader(r)
 	}
+	return hasDropped
 }
 
-// closeRun closes the Run of a key, and removes the dependencies that EndRun
-// does not keep. The caller holds mu.
-func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
+// earlierFailureBytes returns the size of the reads that neither the last success
+// nor the running reconcile has made. The caller holds Tracker.mu.
+func (r *reader) earlierFailureBytes() (total int) {
+	for _, d := range r.dependencies[r.fromSuccess:] {
+		if !r.seen[d.id].renewed {
+			total += d.read.size()
+		}
+	}
+	return total
+}
+
+// closeRun closes the Run of a key. It keeps the first keepFirst dependencies and
+// those that the Run has made, and removes the others. The caller holds mu.
+func (t *Tracker) closeRun(r *reader, keepFirst int) {
 	kept := r.dependencies[:0]
 	for i, d := range r.dependencies {
-		outlivesFailure := !hasSucceeded && i < r.fromSuccess
-		if r.seen[d.id].renewed || outlivesFailure {
+		if i < keepFirst || r.seen[d.id].renewed {
 			kept = append(kept, d)
 		} else {
 			t.unlink(d.dependency)
@@ -301,9 +354,6 @@ func (t *Tracker) closeRun(r *reader, hasSucceeded bool) {
 	// The rest of the array must not keep the removed reads in memory.
 	clear(r.dependencies[len(kept):])
 	r.dependencies = kept
-	if hasSucceeded {
-		r.fromSuccess = len(kept)
-	}
 
 	// The slice lives as long as its key, so shrink it if much is unused.
 	if used := len(r.dependencies); cap(r.dependencies) > used+used/4 {

@@ -11,11 +11,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/watch"
 )
@@ -50,18 +53,40 @@ func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 	}
 }
 
-// modelReader is what a key should depend on: the names that its last success, the
-// last failure since then, and its running reconcile have read.
+// modelReader is what a key should depend on: the names that its last success, all
+// failures since then, and its running reconcile have read.
 type modelReader struct {
-	success, failure, running []string
+	success, failures, running []string
 
 	run       Run
 	isRunning bool
 }
 
+// longName takes two fifths of the limit for the reads of earlier failures, so
+// two such names are within the limit, and three are not.
+var longName = strings.Repeat("n", 400<<10)
+
+// fail ends the running reconcile with a failure.
+func (m *modelReader) fail() {
+	onlyEarlierBytes := 0
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(m.failures))) {
+		if !slices.Contains(m.success, name) && !slices.Contains(m.running, name) {
+			onlyEarlierBytes += len(name)
+		}
+	}
+	if onlyEarlierBytes > 1<<20 {
+		m.failures = nil
+	}
+	*m = modelReader{success: m.success, failures: append(m.failures, m.running...)}
+}
+
 func TestTracker_agreesWithAModel(t *testing.T) {
 	keys := []string{"a", "b", "c"}
-	names := []string{"u", "v", "w", "x", "y", "z"}
+	names := []string{"s", "t", "u", "v", "w" + longName, "x" + longName, "y" + longName, "z" + longName}
+	events := map[string]informer.Event{}
+	for _, name := range names {
+		events[name] = creationOf(t, name)
+	}
 
 	randtest.Run(t, 200, func(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))
@@ -88,7 +113,7 @@ func TestTracker_agreesWithAModel(t *testing.T) {
 				*m = modelReader{success: m.running}
 			case choice < 10:
 				tracker.EndRun(keyNamed(key), false)
-				*m = modelReader{success: m.success, failure: m.running}
+				m.fail()
 			default:
 				name := names[random.IntN(len(names))]
 				kind.RecordGet(m.run, watch.Key{Name: name})
@@ -96,22 +121,27 @@ func TestTracker_agreesWithAModel(t *testing.T) {
 			}
 
 			for _, name := range names {
-				got := readersOf(t, kind, name)
+				got := readersOf(t, kind, events[name])
 				if want := modelReadersOf(model, name); !slices.Equal(got, want) {
-					t.Fatalf("step %d: a change of %s wakes %v; want %v", step, name, got, want)
+					t.Fatalf("step %d: a change of %.1s wakes %v; want %v", step, name, got, want)
 				}
 			}
 		}
 	})
 }
 
-// readersOf returns the names of the keys that the creation of an object wakes.
-func readersOf(t *testing.T, kind *Kind, name string) (keys []string) {
+// creationOf returns the event for a new object.
+func creationOf(t *testing.T, name string) informer.Event {
 	object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: name}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	readers, err := kind.Readers(informer.Event{Key: object.Key(), New: object})
+	return informer.Event{Key: object.Key(), New: object}
+}
+
+// readersOf returns the names of the keys that an event wakes.
+func readersOf(t *testing.T, kind *Kind, e informer.Event) (keys []string) {
+	readers, err := kind.Readers(e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,29 +156,108 @@ func readersOf(t *testing.T, kind *Kind, name string) (keys []string) {
 func modelReadersOf(model map[string]*modelReader, name string) (keys []string) {
 	for _, key := range slices.Sorted(maps.Keys(model)) {
 		m := model[key]
-		if slices.Contains(slices.Concat(m.success, m.failure, m.running), name) {
+		if slices.Contains(slices.Concat(m.success, m.failures, m.running), name) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-func TestTracker_freesTheReadsOfEarlierFailures(t *testing.T) {
-	const nameBytes = 100_000
-	tracker := New(nil)
-	kind := tracker.AddKind(KindOptions{})
-	before := heaptest.Live()
+// readKinds are ways in which a reconcile reads something new each time. Of each,
+// the reads of within failures are below the limit, and those of beyond are above it.
+var readKinds = map[string]struct {
+	record         func(kind *Kind, run Run, n int)
+	within, beyond int
+}{
+	"Get": {within: 4000, beyond: 5500, record: func(kind *Kind, run Run, n int) {
+		kind.RecordGet(run, watch.Key{Namespace: "default", Name: fmt.Sprint("some-secret-", n)})
+	}},
+	"Get of a long name": {within: 9, beyond: 12, record: func(kind *Kind, run Run, n int) {
+		kind.RecordGet(run, watch.Key{Name: fmt.Sprint(n, longName[:100_000])})
+	}},
+	"List": {within: 1500, beyond: 3500, record: func(kind *Kind, run Run, n int) {
+		selector := labels.SelectorFromSet(labels.Set{"app": fmt.Sprint(n)})
+		kind.RecordList(run, &Query{Namespace: "default", Selectors: []labels.Selector{selector}})
+	}},
+	"List by many values": {within: 8, beyond: 20, record: func(kind *Kind, run Run, n int) {
+		kind.RecordList(run, queryIn("app", fmt.Sprint(n, "-"), 1000))
+	}},
+	"List by a long field": {within: 9, beyond: 12, record: func(kind *Kind, run Run, n int) {
+		kind.RecordList(run, &Query{Fields: []Field{{emptyIndex, fmt.Sprint(n, longName[:100_000])}}})
+	}},
+}
 
-	for i := range 100 {
-		name := fmt.Sprint(i, strings.Repeat("n", nameBytes))
-		kind.RecordGet(tracker.Begin(keyNamed("a")), watch.Key{Name: name})
-		tracker.EndRun(keyNamed("a"), false)
-	}
+var emptyIndex = &Index{Values: func(*wire.Object) ([]string, error) { return nil, nil }}
 
-	if kept := heaptest.Live() - before; kept > 5*nameBytes {
-		t.Errorf("100 failures keep %d bytes; want little more than one name of %d", kept, nameBytes)
+// queryIn returns a query for a label that has any of count values with a prefix.
+func queryIn(label, prefix string, count int) *Query {
+	values := make([]string, count)
+	for n := range values {
+		values[n] = fmt.Sprint(prefix, n)
 	}
-	runtime.KeepAlive(tracker)
+	requirement := must.Get(labels.NewRequirement(label, selection.In, values))
+	return &Query{Selectors: []labels.Selector{labels.NewSelector().Add(*requirement)}}
+}
+
+func TestTracker_dropsTheReadsOfEarlierFailuresOnlyBeyondTheLimit(t *testing.T) {
+	for name, c := range readKinds {
+		for count, want := range map[int]string{c.within: "early last success", c.beyond: "last success"} {
+			tracker := New(nil)
+			kind := tracker.AddKind(KindOptions{})
+			key := keyNamed("a")
+
+			kind.RecordGet(tracker.Begin(key), watch.Key{Name: "success"})
+			tracker.EndRun(key, true)
+
+			// The reads of the latest failure have no limit, so these all stay for now.
+			run := tracker.Begin(key)
+			kind.RecordGet(run, watch.Key{Name: "early"})
+			for n := range count {
+				c.record(kind, run, n)
+			}
+			tracker.EndRun(key, false)
+			if len(tracker.reads) != count+2 {
+				t.Errorf("%s: one failure with %d reads keeps %d", name, count, len(tracker.reads))
+			}
+
+			kind.RecordGet(tracker.Begin(key), watch.Key{Name: "last"})
+			tracker.EndRun(key, false)
+
+			var waking []string
+			for _, object := range []string{"early", "last", "success"} {
+				if len(readersOf(t, kind, creationOf(t, object))) > 0 {
+					waking = append(waking, object)
+				}
+			}
+			if got := strings.Join(waking, " "); got != want {
+				t.Errorf("%s: after %d reads, %q wake the key; want %q", name, count, got, want)
+			}
+		}
+	}
+}
+
+// The limit applies to an estimate, which must be near the true size.
+func TestTracker_keepsLittleForAKeyThatKeepsFailing(t *testing.T) {
+	for name, c := range readKinds {
+		tracker := New(nil)
+		kind := tracker.AddKind(KindOptions{})
+		before := heaptest.Live()
+
+		const failures = 40
+		readsPerFailure := max(c.within/8, 1)
+		for failure := range failures {
+			run := tracker.Begin(keyNamed("a"))
+			for n := range readsPerFailure {
+				c.record(kind, run, failure*readsPerFailure+n)
+			}
+			tracker.EndRun(keyNamed("a"), false)
+
+			if kept := heaptest.Live() - before; kept > 5<<19 {
+				t.Fatalf("%s: %d failures keep %d KiB", name, failure+1, kept>>10)
+			}
+		}
+		runtime.KeepAlive(tracker)
+	}
 }
 
 // countingSelector counts the objects that it is asked about.

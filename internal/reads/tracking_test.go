@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,8 +17,11 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/informer"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/testing/logtest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
+	"github.com/gocampus/hark/workqueue"
 )
 
 // reading is a controller of ConfigMaps whose reconciles call a function.
@@ -216,15 +220,14 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "x y x")), "a")
 		r.wantReads("Secret default/x; Secret default/y")
 
-		// A failure adds to the reads of the last success, and replaces those of an
-		// earlier failure.
+		// Each failure adds to the reads of the last success.
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "w", "fail", "yes")), "a")
 		r.wantReads("Secret default/w; Secret default/x; Secret default/y")
 		r.after(r.Update(t.Context(), rig.ConfigMap("a", "read", "y z", "fail", "yes")), "a")
-		r.wantReads("Secret default/x; Secret default/y; Secret default/z")
+		r.wantReads("Secret default/w; Secret default/x; Secret default/y; Secret default/z")
 
-		// Only the reads that are left wake the parked key.
-		r.after(r.Create(t.Context(), rig.Secret("default", "w", "red")))
+		// All of them wake the parked key.
+		r.after(r.Create(t.Context(), rig.Secret("default", "w", "red")), "a")
 		r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a")
 		r.after(r.Create(t.Context(), rig.Secret("default", "z", "red")), "a")
 
@@ -242,6 +245,71 @@ func TestReads_areReplacedByASuccessAndKeptByAFailure(t *testing.T) {
 		// This reconcile fails, but a parked key without an object keeps no reads.
 		r.after(r.Delete(t.Context(), rig.ConfigMap("a")), "a")
 		r.wantReads("")
+	})
+}
+
+// The key fails for want of its Secret, and then uses up its tries during an
+// outage that keeps it from getting as far as the Secret.
+func TestReads_wakeAKeyWhoseLastTriesFailedBeforeTheRead(t *testing.T) {
+	secrets := hark.Reads[corev1.Secret]()
+	for _, watch := range []hark.Watch{secrets, secrets.OnDemand()} {
+		synctest.Test(t, func(t *testing.T) {
+			var isOutage atomic.Bool
+			o := hark.Options[corev1.ConfigMap]{
+				Watches: []hark.Watch{watch},
+				Queue:   hark.QueueOptions{MaxTries: 3, Backoff: workqueue.Backoff{Base: time.Minute}},
+			}
+			r := startReading(t, rig.New(t), o, func(
+				ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap,
+			) error {
+				if isOutage.Load() {
+					return errors.New("connection refused")
+				}
+				_, err := getSecret(ctx, c, "x")
+				return err
+			})
+
+			isOutage.Store(true)
+			rig.Settle(time.Hour)
+			r.runs.Want(t, "a, a")
+			rig.WantEqual(t, len(r.Parked()), 1)
+
+			isOutage.Store(false)
+			r.after(r.Create(t.Context(), rig.Secret("default", "x", "red")), "a")
+			rig.WantEqual(t, len(r.Parked()), 0)
+		})
+	}
+}
+
+// Each failure lists 1,000 Secrets on demand, by a selector that no earlier one
+// has used. The selectors are tiny, so only the links to the Secrets add up.
+func TestReads_ofEarlierFailuresCountTheLinksOfListsOnDemand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		for n := range 1000 {
+			rig.Must(t, w.Put(rig.Secret("default", fmt.Sprint("s", n), "red")))
+		}
+
+		var log logtest.Buffer
+		shared := hark.ManagerOptions{Logger: log.Logger()}
+		o := hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{hark.Reads[corev1.Secret]().OnDemand()}}
+		r := startReadingWith(t, w, shared, o, func(
+			ctx context.Context, c *hark.Cache, m *corev1.ConfigMap,
+		) error {
+			selector := must.Get(labels.Parse("!absent" + m.Data["edit"]))
+			must.Get(hark.ListReadOnly[corev1.Secret](ctx, c, hark.MatchingLabelsSelector(selector)))
+			return hark.Permanent(errors.New("it fails"))
+		})
+
+		mostReads := 0
+		for edit := range 20 {
+			r.after(r.Update(t.Context(), rig.ConfigMap("a", "edit", fmt.Sprint(edit))), "a")
+			mostReads = max(mostReads, len(r.tracker.Reads(rig.KeyA)))
+		}
+		if mostReads < 15 || mostReads > 19 {
+			t.Errorf("the key has had up to %d Lists; want about 17", mostReads)
+		}
+		rig.WantEqual(t, strings.Count(log.String(), "reads of its earlier failures"), 1)
 	})
 }
 

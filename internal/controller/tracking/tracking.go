@@ -88,11 +88,13 @@ func Source(
 	}
 }
 
-// End tells the tracker that a reconcile has ended. If the key may never run
-// again, the tracker also forgets its reads.
-func End(t *reads.Tracker, ended *controller.Reconcile) {
-	t.EndRun(ended.Key, ended.Err == nil)
+// End tells the tracker that a reconcile has ended, and returns the result of
+// Tracker.EndRun. If the key may never run again, the tracker also forgets its
+// reads.
+func End(t *reads.Tracker, ended *controller.Reconcile) (hasDropped bool) {
+	hasDropped = t.EndRun(ended.Key, ended.Err == nil)
 	t.ForgetIf(ended.Key, func() bool { return isLast(ended) })
+	return hasDropped
 }
 
 // isLast reports whether r may be the last reconcile of its key. Its records
