@@ -88,13 +88,15 @@ type Controller struct {
 
 	// unfinishedAbsent contains the keys without an object whose last reconcile
 	// has failed, has to wait, or has asked to be repeated.
-	unfinishedAbsent resourcekey.Map[struct{}]
+	unfinishedAbsent resourcekey.Map[unfinishedKey]
 	// dropped contains the keys whose object has left the store without being
 	// deleted, although its namespace is still watched. See handleDroppedObject.
 	dropped resourcekey.Map[struct{}]
 	// parkedAbsent lists the keys that had no object when they were parked (given
-	// up until the next change), the oldest first. Some of them may have run
-	// again since. pushParkedAbsent limits its size.
+	// up until the next change), the oldest first. Some of them may have been woken,
+	// finished or forgotten since. But if a listed key is in unfinishedAbsent, then
+	// its last reconcile is the one that has parked it, and the observers have been
+	// told of that. addParkedAbsent limits its size.
 	parkedAbsent []Key
 }
 

@@ -49,6 +49,11 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 		}
 	}
 
+	// The queue never runs a parked key for a change that is certainly its own.
+	if o.Author != workqueue.Self {
+		c.noteWakeUp(k)
+	}
+
 	// While the term is not open, a key that is due is kept by the term instead
 	// of the queue. If both had the key, it might run twice when the term opens.
 	mayOpenLater := t.state == catchingUp || t.state == suspended

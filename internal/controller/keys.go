@@ -80,57 +80,65 @@ const (
 	maxParkedAbsentBytes = 1 << 20
 )
 
-// addParkedAbsent records that a key without an object is parked. If there are
-// too many such keys, it forgets some of the others.
-func (c *Controller) addParkedAbsent(k Key) {
-	for _, evicted := range c.pushParkedAbsent(k) {
-		c.forgetParkedAbsent(evicted)
+// unfinishedKey is what Controller.unfinishedAbsent knows about a key.
+type unfinishedKey struct {
+	// isWoken is set if another reconcile has been requested since the last one
+	// began. The key will then run again, even if it is parked.
+	isWoken bool
+}
+
+// noteWakeUp records that another reconcile of a key has been requested, so that
+// the key is not evicted before then. The caller holds mu.
+func (c *Controller) noteWakeUp(k Key) {
+	if r := c.running[k]; r != nil {
+		r.isWoken = true
+	}
+	if _, isUnfinished := c.unfinishedAbsent.Get(k); isUnfinished {
+		c.unfinishedAbsent.Set(k, unfinishedKey{isWoken: true})
 	}
 }
 
-// forgetParkedAbsent drops the failures of a key that has left parkedAbsent.
-func (c *Controller) forgetParkedAbsent(k Key) {
-	// The key may have been woken, or its object created, since it was recorded.
-	if !c.pool.IsParked(k) || c.Object(k) != nil {
+// addParkedAbsent records that a key without an object is parked. To make room
+// for it, it may evict other such keys.
+func (c *Controller) addParkedAbsent(k Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	// The longest keys go first, so that a few of them displace no ordinary ones.
+	byLength := func(a, b Key) int { return lengthOf(a) - lengthOf(b) }
+	for totalLength(c.parkedAbsent) > maxParkedAbsentBytes {
+		c.evictParkedAbsent(slices.MaxFunc(c.parkedAbsent, byLength))
+	}
+	if len(c.parkedAbsent) == maxParkedAbsent {
+		c.evictParkedAbsent(c.parkedAbsent[0])
+	}
+	c.parkedAbsent = append(c.parkedAbsent, k)
+}
+
+// removeParkedAbsent takes a key out of parkedAbsent. The caller holds mu.
+func (c *Controller) removeParkedAbsent(k Key) {
+	c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
+}
+
+// evictParkedAbsent takes a key out of parkedAbsent, and drops what its last
+// reconcile has left. The caller holds mu, so the key cannot be woken meanwhile.
+func (c *Controller) evictParkedAbsent(k Key) {
+	c.removeParkedAbsent(k)
+
+	// A key that runs again needs its causes and its state. If it is parked once
+	// more, it returns to the list.
+	unfinished, isUnfinished := c.unfinishedAbsent.Get(k)
+	runsAgain := unfinished.isWoken || c.running[k] != nil
+	if runsAgain || !isUnfinished {
 		return
 	}
 
-	// Queue.Forget clears only the failures. Unlike Controller.Forget, it leaves
-	// the key in the queue if a change has just added it.
+	// Queue.Forget clears only the failures. Unlike Controller.Forget, it can never
+	// cancel a reconcile.
 	c.queue.Forget(k)
 	c.observers.forget(k)
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.unfinishedAbsent.Delete(k)
 	delete(c.refusedSince, k)
-}
-
-// pushParkedAbsent puts a key at the end of parkedAbsent. To make room for it, it
-// first removes other keys, and returns those.
-func (c *Controller) pushParkedAbsent(k Key) (evicted []Key) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	remove := func(k Key) {
-		c.parkedAbsent = slices.DeleteFunc(c.parkedAbsent, func(other Key) bool { return other == k })
-	}
-	remove(k)
-
-	// The longest keys go first, so that a few of them displace no ordinary ones.
-	for totalLength(c.parkedAbsent) > maxParkedAbsentBytes {
-		longest := slices.MaxFunc(c.parkedAbsent, func(a, b Key) int { return lengthOf(a) - lengthOf(b) })
-		remove(longest)
-		evicted = append(evicted, longest)
-	}
-	if len(c.parkedAbsent) == maxParkedAbsent {
-		oldest := c.parkedAbsent[0]
-		remove(oldest)
-		evicted = append(evicted, oldest)
-	}
-
-	c.parkedAbsent = append(c.parkedAbsent, k)
-	return evicted
 }
 
 // lengthOf returns the bytes of a key's namespace and name.

@@ -51,6 +51,10 @@ type Reconcile struct {
 	awaited    []<-chan struct{} // closed when the unanswered reads can be answered
 	wasRefused bool              // a read was refused because of a pending write
 
+	// isWoken is set by noteWakeUp, under Controller.mu, if another reconcile of the
+	// key is requested during this one.
+	isWoken bool
+
 	// source is the primary source that selects the key, or nil.
 	source *Source
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
@@ -241,9 +245,6 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	} else {
 		c.waitCounts.Delete(k)
 	}
-	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
-		c.addParkedAbsent(k)
-	}
 
 	// r.term is nil if Term.enter turned the key away, so that Options.Reconcile
 	// was not called. The term waits for OnEnd, but neither for AfterEnd nor for
@@ -257,6 +258,12 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		c.options.AfterEnd(r)
 	}
 	c.observers.ended(r)
+
+	// This comes last. Otherwise another worker could evict the key before the
+	// observers have noted its error, and that note would stay for ever.
+	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
+		c.addParkedAbsent(k)
+	}
 }
 
 // removeRunning undoes addRunning, and records what the key needs for its next
@@ -285,7 +292,10 @@ func (c *Controller) removeRunning(
 
 	c.unfinishedAbsent.Delete(k)
 	if isUnfinishedAbsent {
-		c.unfinishedAbsent.Set(k, struct{}{})
+		c.unfinishedAbsent.Set(k, unfinishedKey{isWoken: r.isWoken})
+
+		// If an earlier reconcile has parked the key, that must not get it evicted now.
+		c.removeParkedAbsent(k)
 	}
 	c.recordRefusal(r, isFinished)
 	return r, isUnfinishedAbsent

@@ -273,7 +273,7 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 	// The keys without an object remain: those whose object was deleted while the
 	// part was closed, and those to which other sources map.
 	for _, p := range opened {
-		for _, k := range c.keysIn(&c.dropped, p) {
+		for _, k := range keysIn(c, &c.dropped, p) {
 			c.WithNamespace(k, func() { c.enqueueIfGone(k) })
 		}
 		for _, s := range c.allSources() {
@@ -339,8 +339,8 @@ func (c *Controller) enqueueIfGone(k Key) {
 	}
 }
 
-// keysIn returns the keys of a part in a map that mu guards.
-func (c *Controller) keysIn(m *resourcekey.Map[struct{}], p Part) []Key {
+// keysIn returns the keys of a part in a map that c.mu guards.
+func keysIn[V any](c *Controller, m *resourcekey.Map[V], p Part) []Key {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return m.In(p)
@@ -366,7 +366,7 @@ func (c *Controller) ForgetIfOutside(k Key) {
 // A key that has no object and has never run is in none of the maps. It stays
 // in the queue until it is due, and beginReconcile then drops it.
 func (c *Controller) forgetPart(p Part) {
-	for _, k := range slices.Concat(c.keysIn(&c.unfinishedAbsent, p), c.keysIn(&c.dropped, p)) {
+	for _, k := range slices.Concat(keysIn(c, &c.unfinishedAbsent, p), keysIn(c, &c.dropped, p)) {
 		c.ForgetIfOutside(k)
 	}
 	for _, l := range c.scopeListeners {
