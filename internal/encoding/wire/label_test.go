@@ -196,3 +196,65 @@ func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
 		t.Errorf("label-7 is %q; want its last entry, and no label-1000", value)
 	}
 }
+
+// numberedLabels returns the labels l0=0, l1=1 and so on.
+func numberedLabels(count int) *Labels {
+	var entries []byte
+	for n := range count {
+		entries = appendEntry(entries, fmt.Sprint("l", n), fmt.Sprint(n))
+	}
+	return &Labels{entries: stringEntries(entries)}
+}
+
+func TestLabels_keepAMapOnlyIfTheyAreMany(t *testing.T) {
+	for count, want := range map[int]bool{maxScannedLabels: false, maxScannedLabels + 1: true} {
+		labels := numberedLabels(count)
+		var r LabelReader
+		r.Reset(labels)
+		for range 100 {
+			r.Has("absent")
+		}
+		if hasMap := labels.byName.Load() != nil; hasMap != want {
+			t.Errorf("%d labels have a map: %t; want %t", count, hasMap, want)
+		}
+	}
+}
+
+func TestLabelReader_agreesWithAMapAndScansLittle(t *testing.T) {
+	rng := randtest.New(t)
+	var r LabelReader
+	for range 500 {
+		count := rng.IntN(2 * maxScannedLabels)
+		labels := numberedLabels(count)
+		if rng.IntN(2) == 0 {
+			labels.entries += stringEntries(appendEntry(nil, "l0", "repeated"))
+		}
+		byName := labels.Map()
+
+		r.Reset(labels)
+		for range rng.IntN(200) {
+			name := fmt.Sprint("l", rng.IntN(2*maxScannedLabels))
+			want, exists := byName[name]
+			if got, ok := r.Lookup(name); got != want || ok != exists || r.Get(name) != want || r.Has(name) != exists {
+				t.Fatalf("%s of %d labels is %q, %t; want %q, %t", name, count, got, ok, want, exists)
+			}
+		}
+		if r.scanned > maxScannedPerObject+maxScannedLabels {
+			t.Fatalf("%d labels were scanned, of an object with %d", r.scanned, count)
+		}
+	}
+}
+
+func TestLabelReader_allocatesNothingForFurtherObjects(t *testing.T) {
+	labels := numberedLabels(maxScannedLabels)
+	var r LabelReader
+	allocations := testing.AllocsPerRun(100, func() {
+		r.Reset(labels)
+		for range 100 {
+			r.Has("absent")
+		}
+	})
+	if allocations > 0 {
+		t.Errorf("an object takes %v allocations", allocations)
+	}
+}

@@ -12,28 +12,38 @@ import (
 type Labels struct {
 	entries stringEntries
 
-	// byName holds the same entries as a map. It is nil unless entries is
-	// longer than maxScannedLabels, in which case the first Lookup sets it.
+	// byName holds the same entries as a map. It is nil unless there are more than
+	// maxScannedLabels, in which case the first Lookup sets it.
 	byName atomic.Pointer[map[string]string]
 }
 
-// maxScannedLabels is the size in bytes up to which Lookup searches the labels
-// one by one. Without a bound, the cost of a selector would be the number of its
-// terms times the number of labels.
-const maxScannedLabels = 2048
+// maxScannedLabels is the number of labels up to which Lookup searches them one
+// by one. A map is quicker, but takes several times the memory of the labels.
+const maxScannedLabels = 32
 
-// Lookup returns the value of a label, and whether it exists.
-func (l *Labels) Lookup(name string) (string, bool) {
-	if len(l.entries) <= maxScannedLabels {
-		return l.entries.lookup(name)
+// Lookup returns the value of a label, and whether it exists. Use a LabelReader
+// for a selector that may be long.
+func (l *Labels) Lookup(name string) (value string, ok bool) {
+	value, ok, _ = l.lookup(name)
+	return value, ok
+}
+
+// lookup is Lookup, and also returns the number of labels that it has scanned.
+func (l *Labels) lookup(name string) (value string, ok bool, scanned int) {
+	if byName := l.byName.Load(); byName != nil {
+		value, ok = (*byName)[name]
+		return value, ok, 0
 	}
+
+	value, ok, scanned = l.entries.lookup(name)
 
 	// Concurrent calls may each build the map. That is harmless, as all are equal.
-	if l.byName.Load() == nil {
-		l.byName.Store(new(l.Map()))
+	if scanned > maxScannedLabels {
+		byName := make(map[string]string, scanned)
+		l.copyTo(byName)
+		l.byName.Store(&byName)
 	}
-	value, ok := (*l.byName.Load())[name]
-	return value, ok
+	return value, ok, scanned
 }
 
 // Equal reports whether two sets have the same labels in the same order. API
@@ -65,6 +75,73 @@ func (l *Labels) Map() map[string]string {
 	return maps.Collect(l.All)
 }
 
+// copyTo adds the labels to a map.
+func (l *Labels) copyTo(byName map[string]string) {
+	for name, value := range l.All {
+		byName[name] = value
+	}
+}
+
+// LabelReader shows a selector the Labels of one object after another. Like Labels,
+// it implements labels.Labels of apimachinery.
+//
+// A selector looks up a label for each of its terms, and a tenant may choose both
+// the terms and the labels. To scan the labels for each term would cost the product
+// of the two. So once the scans of one object have cost about as much as a map
+// would, the reader copies the labels into a map. It reuses that for the next
+// object, so the stored objects get no larger.
+//
+// The zero value is ready for Reset. It is not safe for concurrent use.
+type LabelReader struct {
+	labels  *Labels
+	scanned int // the number of labels that were scanned since Reset
+
+	// byName is empty until scanned exceeds maxScannedPerObject, and then holds the
+	// labels. These are never more than maxScannedLabels, as more have their own map.
+	byName map[string]string
+}
+
+// maxScannedPerObject is the number of labels that a LabelReader scans before it
+// changes to a map. So an object with 8 labels needs none for up to 7 terms.
+const maxScannedPerObject = 48
+
+// Reset makes the reader show other labels.
+func (r *LabelReader) Reset(labels *Labels) {
+	r.labels = labels
+	r.scanned = 0
+	clear(r.byName)
+}
+
+// Lookup returns the value of a label, and whether it exists.
+func (r *LabelReader) Lookup(name string) (value string, ok bool) {
+	if r.scanned <= maxScannedPerObject || r.labels.byName.Load() != nil {
+		value, ok, scanned := r.labels.lookup(name)
+		r.scanned += scanned
+		return value, ok
+	}
+
+	if r.byName == nil {
+		r.byName = map[string]string{}
+	}
+	if len(r.byName) == 0 {
+		r.labels.copyTo(r.byName)
+	}
+	value, ok = r.byName[name]
+	return value, ok
+}
+
+// Has reports whether a label exists.
+func (r *LabelReader) Has(name string) bool {
+	_, ok := r.Lookup(name)
+	return ok
+}
+
+// Get returns the value of a label, or "".
+func (r *LabelReader) Get(name string) string {
+	value, _ := r.Lookup(name)
+	return value
+}
+
 // stringEntries is an encoded map. Names and values alternate, each preceded by
 // its length as a uvarint, so app=web is "\x03app\x03web". If a name is
 // repeated, its last entry counts.
@@ -81,27 +158,34 @@ func appendEntry(dst []byte, name, value string) []byte {
 
 // all iterates over the entries, including repeated ones.
 func (e stringEntries) all(yield func(name, value string) bool) {
-	for e != "" && yield(e.pop(), e.pop()) {
-		// The arguments are evaluated in order: the name, then the value.
+	for e != "" {
+		var name, value string
+		name, e = e.cut()
+		value, e = e.cut()
+		if !yield(name, value) {
+			return
+		}
 	}
 }
 
-// pop removes the first name or value from e, and returns it.
-func (e *stringEntries) pop() string {
-	length, n := readUvarint(unsafeBytes(string(*e)), 0)
-	text := (*e)[n:][:length]
-	*e = (*e)[n:][length:]
-	return string(text)
+// cut returns the first name or value of e, and the rest.
+func (e stringEntries) cut() (text string, rest stringEntries) {
+	length, n := readUvarint(unsafeBytes(string(e)), 0)
+	return string(e[n:][:length]), e[n:][length:]
 }
 
-// lookup returns the value for a name. It cannot stop at the first match,
-// because a later entry would override it.
-func (e stringEntries) lookup(name string) (value string, ok bool) {
-	for n, v := range e.all {
+// lookup returns the value for a name, and the number of entries. It cannot stop
+// at the first match, because a later entry would override it. It has a loop of its
+// own, because that is quicker than all, and selectors spend most of their time here.
+func (e stringEntries) lookup(name string) (value string, ok bool, count int) {
+	for ; e != ""; count++ {
+		var n, v string
+		n, e = e.cut()
+		v, e = e.cut()
 		if n == name {
 			value = v
 			ok = true
 		}
 	}
-	return value, ok
+	return value, ok, count
 }

@@ -50,7 +50,8 @@ type stringMap struct {
 }
 
 func (m *stringMap) lookup(name string) (string, bool) {
-	return asEntries(m.entries).lookup(name)
+	value, ok, _ := asEntries(m.entries).lookup(name)
+	return value, ok
 }
 
 // scanMetadata reads the metadata of an object into m. An object in the

@@ -267,7 +267,7 @@ func (o *Object) Label(name string) (string, bool) { return o.Labels().Lookup(na
 
 // Annotation returns the value of an annotation, and whether the object has it.
 func (o *Object) Annotation(name string) (string, bool) {
-	value, ok := asEntries(o.appendEntries(nil, metaAnnotations)).lookup(name)
+	value, ok, _ := asEntries(o.appendEntries(nil, metaAnnotations)).lookup(name)
 
 	// Without the copy, the value would keep all annotations in memory.
 	return strings.Clone(value), ok
