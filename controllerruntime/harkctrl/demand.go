@@ -168,7 +168,7 @@ func (t *trackedInformer) fetch(
 	ctx context.Context, record reads.Record, o *client.ListOptions,
 ) ([]*wire.Object, error) {
 	terms, _ := termsOf(o) // List has checked that o is supported
-	found, err := t.informer.Select(terms, o.LabelSelector, max(int(o.Limit), 0))
+	found, err := t.informer.Select(terms, dropin.NewSelector(o.LabelSelector), max(int(o.Limit), 0))
 	if err != nil {
 		return nil, err
 	}
@@ -181,8 +181,9 @@ func (t *trackedInformer) fetch(
 	// The server may send newer objects, whose labels no longer match.
 	q := t.queryOf(o)
 	whole, err := t.reads.Complete(ctx, record, names, q)
+	matcher := q.NewMatcher()
 	whole = slices.DeleteFunc(whole, func(object *wire.Object) bool {
-		return !q.MatchesMetadata(object)
+		return !matcher.MatchesMetadata(object)
 	})
 	return whole, err
 }

@@ -225,6 +225,7 @@ func selectInto(
 	terms []informer.Term,
 	o *client.ListOptions,
 ) (total int, err error) {
+	selector := dropin.NewSelector(o.LabelSelector)
 	for at, i := range informers {
 		// Without a limit, left is 0, which is dropin.NoLimit.
 		left := max(int(o.Limit)-total, 0)
@@ -232,7 +233,7 @@ func selectInto(
 			break
 		}
 
-		found, err := i.Select(terms, o.LabelSelector, left)
+		found, err := i.Select(terms, selector, left)
 		if err != nil {
 			return 0, err
 		}

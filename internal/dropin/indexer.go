@@ -202,6 +202,12 @@ func (x indexer) Index(name string, obj any) ([]any, error) {
 		return nil, err
 	}
 
+	// The store needs the values sorted. They may belong to obj, so sort a copy.
+	if len(values) > 1 {
+		values = slices.Clone(values)
+		slices.Sort(values)
+		values = slices.Compact(values)
+	}
 	found, _ := x.find(name, values...) // the index exists
 
 	// An object is found once for each of its values, so remove the duplicates.
@@ -225,7 +231,7 @@ func (x indexer) all() []*wire.Object {
 }
 
 // find waits for the process's writes, and returns the objects that an index
-// holds under any of the values.
+// holds under any of the values, which must be sorted and have no repeats.
 func (x indexer) find(index string, values ...string) ([]*wire.Object, error) {
 	// A write cannot change the namespace of its object, so a lookup by namespace
 	// waits only for the writes in that namespace. In any other index, any write
@@ -256,7 +262,7 @@ func List(from cache.Indexer, namespace string, selector labels.Selector) (value
 		terms = []informer.Term{{Index: cache.NamespaceIndex, Values: []string{namespace}}}
 	}
 	x.awaitWrites(watch.Key{Namespace: namespace})
-	found, err := x.informer.Select(terms, selector, NoLimit)
+	found, err := x.informer.Select(terms, NewSelector(selector), NoLimit)
 
 	// Without an index of namespaces, Select also finds the objects of others.
 	found = slices.DeleteFunc(found, func(object *wire.Object) bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -43,12 +44,35 @@ func (i *SharedIndexInformer) Get(k watch.Key) *wire.Object {
 	return object
 }
 
+// Selector is the label selector of one list. It keeps what Select finds out about
+// the selector, because a list may ask hundreds of informers, one for each namespace.
+// The nil Selector matches all objects. It is not safe for concurrent use.
+type Selector struct {
+	selector labels.Selector
+	query    selectors.Query
+	reader   wire.LabelReader
+}
+
+// NewSelector prepares a selector, which may be nil, for one list.
+func NewSelector(selector labels.Selector) *Selector {
+	if selector == nil || selector.Empty() {
+		return nil
+	}
+	return &Selector{selector: selector, query: selectors.Query{Selectors: []labels.Selector{selector}}}
+}
+
+// matches reports whether an object has the labels that s requires.
+func (s *Selector) matches(object *wire.Object) bool {
+	s.reader.Reset(object.Labels())
+	return s.selector.Matches(&s.reader)
+}
+
 // Select returns up to limit objects that match all terms and a selector, in no
 // particular order. A term names an index and the values to look up in it. The
 // selector may be nil. Select returns an error if the index of a term does not
 // exist. A reader calls AwaitWrites first.
 func (i *SharedIndexInformer) Select(
-	terms []informer.Term, selector labels.Selector, limit int,
+	terms []informer.Term, s *Selector, limit int,
 ) ([]*wire.Object, error) {
 	for _, t := range terms {
 		if _, err := i.indexFunc(t.Index); err != nil {
@@ -56,18 +80,18 @@ func (i *SharedIndexInformer) Select(
 		}
 	}
 
-	if selector == nil || selector.Empty() {
+	if s == nil {
 		return i.core.Store().Select(terms, limit), nil
 	}
 
-	if labels.MatchesNothing(selector) {
+	if labels.MatchesNothing(s.selector) {
 		return nil, nil
 	}
 
 	// Narrow appends terms for the label indexes. Clip keeps it from writing to
 	// the caller's slice.
-	const anyNamespace, anyOwner = "", ""
-	terms = i.labelIndexes.Narrow(i.core, anyNamespace, slices.Clip(terms), anyOwner, selector)
+	const anyNamespace = ""
+	terms = i.labelIndexes.Narrow(i.core, anyNamespace, slices.Clip(terms), &s.query)
 
 	// The label indexes only narrow the search. Each candidate must still be
 	// checked, so the limit cannot be left to the store.
@@ -77,7 +101,7 @@ func (i *SharedIndexInformer) Select(
 		if limit > 0 && len(found) == limit {
 			break
 		}
-		if selector.Matches(object.Labels()) {
+		if s.matches(object) {
 			found = append(found, object)
 		}
 	}

@@ -8,17 +8,18 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/store/selectors"
 )
 
 // Candidates iterates over the objects that a list from the cache must
 // consider: those of a namespace that match the terms, each of which names an
 // index and its wanted values. The namespace "" means all.
 //
-// It uses indexes to leave out most objects that do not match the selectors, or
+// It uses indexes to leave out most objects that do not match byLabels, or
 // whose controlling owner is not ownerUID (unless that is ""). Some may remain,
 // so the caller must still check both.
 func (s *Shared) Candidates(
-	namespace, ownerUID string, terms []informer.Term, selectors ...labels.Selector,
+	namespace, ownerUID string, terms []informer.Term, byLabels ...labels.Selector,
 ) iter.Seq[*wire.Object] {
 	// The namespace needs a term of its own. Store.ForNamespace, which is used
 	// below, only picks the objects of the watch that serves the namespace, and
@@ -34,7 +35,8 @@ func (s *Shared) Candidates(
 	terms = slices.Clip(terms)
 
 	return func(yield func(*wire.Object) bool) {
-		narrowed := s.selectorIndexes.Narrow(s.Informer, namespace, terms, ownerUID, selectors...)
+		q := selectors.Query{OwnerUID: ownerUID, Selectors: byLabels}
+		narrowed := s.selectorIndexes.Narrow(s.Informer, namespace, terms, &q)
 		store := s.Informer.Store().ForNamespace(namespace)
 
 		const noLimit = 0

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -128,6 +129,19 @@ func TestCandidates_comeFromTheSmallestIndex(t *testing.T) {
 			if indexes := i.selectorIndexes.Len(); found > c.most || indexes != c.indexes {
 				t.Errorf("%+v: %d candidates and %d indexes", c, found, indexes)
 			}
+		}
+	})
+}
+
+// The store tests each candidate against each term.
+func TestNarrow_returnsOneTermForEachIndex(t *testing.T) {
+	withMaps(t, func(t *testing.T, _ *harktest.Server, i *Shared, _ *rand.Rand) {
+		text := "l1 in (1,2,3,2)" + strings.Repeat(",l2 in (1,2,3,4),l1 in (3,2,none)", 3000)
+		q := selectors.Query{Selectors: []labels.Selector{must.Get(labels.Parse(text))}}
+
+		got := fmt.Sprint(i.selectorIndexes.Narrow(i.Informer, "", nil, &q))
+		if want := "[{hark label l1 [2 3]} {hark label l2 [1 2 3 4]}]"; got != want {
+			t.Errorf("the terms are %.200s; want %s", got, want)
 		}
 	})
 }

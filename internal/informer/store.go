@@ -90,12 +90,11 @@ func (s *Store) All() iter.Seq[*wire.Object] {
 	return s.iterate(func(w *watcher) []*wire.Object { return w.store.Snapshot() })
 }
 
-// Indexed iterates over a snapshot of the objects that an index keeps under
-// some values, in no particular order. It yields an object once for each of its
-// values, and nothing if there is no such index.
-func (s *Store) Indexed(index string, values ...string) iter.Seq[*wire.Object] {
+// Indexed iterates over a snapshot of the objects that an index keeps under a
+// value, in no particular order. It yields nothing if there is no such index.
+func (s *Store) Indexed(index, value string) iter.Seq[*wire.Object] {
 	return s.iterate(func(w *watcher) []*wire.Object {
-		return w.store.Select([]Term{{Index: index, Values: values}}, 0 /* no limit */)
+		return w.store.Select([]Term{{Index: index, Values: []string{value}}}, 0 /* no limit */)
 	})
 }
 

@@ -171,8 +171,9 @@ func (k *staticKind) Get(_ context.Context, _ cached.Reader, key watch.Key) (*wi
 func (k *staticKind) List(
 	_ context.Context, _ cached.Reader, q *reads.Query,
 ) (found []*wire.Object, failure error) {
+	matcher := q.NewMatcher()
 	for _, object := range k.objects {
-		matches, err := q.Matches(object)
+		matches, err := matcher.Matches(object)
 		failure = cmp.Or(failure, err)
 		if matches {
 			found = append(found, object)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"hash/maphash"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/gocampus/hark/internal/factory"
@@ -27,6 +28,9 @@ type Kind struct {
 	// listIndex holds the recorded lists by index key, which is the hash of a
 	// property that a list requires: see query.go. No slice is empty.
 	listIndex map[hash][]*indexEntry
+
+	// listIndexPeak is the largest length of listIndex since that map was made.
+	listIndexPeak int
 
 	// indexUsers counts, for each of the user's indexes, the Query.Fields of the
 	// recorded lists that refer to it. An unused index has no element, so that
@@ -98,6 +102,23 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 	return k.tracker.record(run, id, func() *read { return k.addList(id, q.clone()) })
 }
 
+// leastUsed returns the choice of index keys that has the fewest lists. It asks
+// listsUnder only once for each key, because there may be thousands of choices.
+func leastUsed(choices [][]hash, listsUnder func(indexKey hash) int) (best []hash) {
+	fewest := math.MaxInt
+	for _, choice := range choices {
+		lists := 0
+		for _, indexKey := range choice {
+			lists += listsUnder(indexKey)
+		}
+		if lists < fewest {
+			best = choice
+			fewest = lists
+		}
+	}
+	return best
+}
+
 // addList returns the read for a new query, and adds it to listIndex. The caller
 // holds Tracker.mu.
 //
@@ -106,15 +127,8 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 // app=web,instance=N, each with its own N. Under app=web, every event would have
 // to test all those queries. Under instance=N, it tests one.
 func (k *Kind) addList(id hash, q *Query) *read {
-	load := func(indexKeys []hash) (lists int) {
-		for _, indexKey := range indexKeys {
-			lists += len(k.listIndex[indexKey])
-		}
-		return lists
-	}
-	indexKeys := slices.MinFunc(q.indexKeyChoices(k.id), func(a, b []hash) int {
-		return cmp.Compare(load(a), load(b))
-	})
+	listsUnder := func(indexKey hash) int { return len(k.listIndex[indexKey]) }
+	indexKeys := leastUsed(q.indexKeyChoices(k.id), listsUnder)
 
 	r := &read{id: id, kind: k}
 	r.list = &list{Query: q, querySize: q.size(), indexEntries: make([]indexEntry, len(indexKeys))}
@@ -126,6 +140,7 @@ func (k *Kind) addList(id hash, q *Query) *read {
 		}
 		k.listIndex[indexKey] = append(k.listIndex[indexKey], &r.list.indexEntries[i])
 	}
+	k.listIndexPeak = max(k.listIndexPeak, len(k.listIndex))
 
 	for _, f := range q.Fields {
 		k.indexUsers[f.Index]++
@@ -144,6 +159,8 @@ func (k *Kind) removeRead(r *read) {
 	for i := range r.list.indexEntries {
 		k.removeIndexEntry(&r.list.indexEntries[i])
 	}
+	k.shrinkListIndex()
+
 	for _, f := range r.list.Fields {
 		k.indexUsers[f.Index]--
 		if k.indexUsers[f.Index] == 0 {
@@ -166,6 +183,15 @@ func (k *Kind) removeIndexEntry(entry *indexEntry) {
 	all[entry.position] = all[last]
 	all[last] = nil
 	k.listIndex[entry.indexKey] = all[:last]
+}
+
+// shrinkListIndex copies a large listIndex that has lost most of its keys, because
+// a Go map never becomes smaller. The caller holds Tracker.mu.
+func (k *Kind) shrinkListIndex() {
+	if k.listIndexPeak > maxIndexKeys && len(k.listIndex) < k.listIndexPeak/4 {
+		k.listIndex = maps.Collect(maps.All(k.listIndex))
+		k.listIndexPeak = len(k.listIndex)
+	}
 }
 
 // Readers returns the keys that depend on the object of an event, sorted. If an

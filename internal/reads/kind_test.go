@@ -11,6 +11,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -102,6 +103,58 @@ func TestReaders_findsTheListsThatRemainOfOneAnchor(t *testing.T) {
 	}
 	if want := []string{"2", "3", "5", "6"}; err != nil || !slices.Equal(names, want) {
 		t.Errorf("got %v, %v; want %v", names, err, want)
+	}
+}
+
+func TestLeastUsed_looksUpEachIndexKeyOnce(t *testing.T) {
+	// The first choice is long, and stays the best until the last.
+	choices := [][]hash{make([]hash, 1000)}
+	for range 1000 {
+		choices = append(choices, []hash{2})
+	}
+	choices[0][0] = 1
+	choices = append(choices, []hash{0})
+
+	lookups := 0
+	best := leastUsed(choices, func(indexKey hash) int {
+		lookups++
+		return int(indexKey)
+	})
+	if !slices.Equal(best, []hash{0}) || lookups != 2001 {
+		t.Errorf("got %v after %d lookups; want the last choice after 2001", best, lookups)
+	}
+}
+
+func TestRecordList_takesLittleMemoryAndFreesItWithTheKey(t *testing.T) {
+	for _, c := range []struct{ keys, values, maxBytesPerValue int }{
+		{keys: 1, values: 150_000, maxBytesPerValue: 40}, // too many for index keys
+		{keys: 150, values: maxIndexKeys, maxBytesPerValue: 160},
+	} {
+		tracker := New(nil)
+		kind := tracker.AddKind(KindOptions{})
+		list := func(key string, q *Query) {
+			kind.RecordList(tracker.Begin(keyNamed(key)), q)
+			tracker.EndRun(keyNamed(key), true)
+		}
+		list("stays", queryIn("app", "v", 3))
+		before := heaptest.Live()
+
+		for n := range c.keys {
+			list(fmt.Sprint(n), queryIn("app", fmt.Sprint(n, "-"), c.values))
+		}
+		if perValue := (heaptest.Live() - before) / (c.keys * c.values); perValue > c.maxBytesPerValue {
+			t.Errorf("%+v: each value takes %d bytes", c, perValue)
+		}
+
+		for n := range c.keys {
+			tracker.ForgetIf(keyNamed(fmt.Sprint(n)), func() bool { return true })
+		}
+		if kept := heaptest.Live() - before; kept > 200<<10 {
+			t.Errorf("%+v: %d KiB stay after the keys are gone", c, kept>>10)
+		}
+		if keys := readersOf(t, kind, update(t, nil, labels.Set{"app": "v2"})); len(keys) != 1 {
+			t.Errorf("%+v: %v are woken; want the key that stays", c, keys)
+		}
 	}
 }
 

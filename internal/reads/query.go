@@ -45,36 +45,57 @@ type Index struct {
 	Values func(*wire.Object) ([]string, error)
 }
 
+// Matcher tests the objects of one List against a Query. Unlike the Query, it is
+// not safe for concurrent use.
+type Matcher struct {
+	query  *Query
+	labels wire.LabelReader
+}
+
+// NewMatcher returns a Matcher for q.
+func (q *Query) NewMatcher() *Matcher { return &Matcher{query: q} }
+
 // MatchesMetadata reports whether o meets all terms except the Fields. It
 // decodes nothing.
-func (q *Query) MatchesMetadata(o *wire.Object) bool {
+func (m *Matcher) MatchesMetadata(o *wire.Object) bool {
+	q := m.query
 	if q.Namespace != "" && o.Key().Namespace != q.Namespace {
 		return false
 	}
 	if q.Owner != "" && o.Owner().UID != q.Owner {
 		return false
 	}
-	for _, selector := range q.Selectors {
-		if !selector.Matches(o.Labels()) {
-			return false
-		}
+	if len(q.Selectors) == 0 {
+		return true // Labels would have to parse an object that is not compacted
 	}
-	return true
+
+	m.labels.Reset(o.Labels())
+	return q.matchesLabels(&m.labels)
 }
 
 // Matches reports whether o meets all terms. The error is that of an index
 // function.
-func (q *Query) Matches(o *wire.Object) (bool, error) {
-	if !q.MatchesMetadata(o) {
+func (m *Matcher) Matches(o *wire.Object) (bool, error) {
+	if !m.MatchesMetadata(o) {
 		return false, nil
 	}
-	for _, f := range q.Fields {
+	for _, f := range m.query.Fields {
 		values, err := f.Index.Values(o)
 		if !slices.Contains(values, f.Value) {
 			return false, err
 		}
 	}
 	return true, nil
+}
+
+// matchesLabels reports whether an object's labels match all selectors.
+func (q *Query) matchesLabels(l *wire.LabelReader) bool {
+	for _, selector := range q.Selectors {
+		if !selector.Matches(l) {
+			return false
+		}
+	}
+	return true
 }
 
 // Candidates returns the objects that the indexes of an informer find for the
@@ -230,7 +251,7 @@ func (q *Query) indexKeyChoices(kindID hash) (choices [][]hash) {
 		}
 	}
 
-	// No term requires a particular value, so each event in the namespace must
+	// No term requires one of a few values, so each event in the namespace must
 	// test the query.
 	if len(choices) == 0 {
 		return [][]hash{{namespace}}
@@ -238,16 +259,32 @@ func (q *Query) indexKeyChoices(kindID hash) (choices [][]hash) {
 	return choices
 }
 
+// maxIndexKeys limits the index keys of a query, because each takes far more memory
+// than its value does in the tenant's object.
+const maxIndexKeys = 1024
+
 // labelIndexKeys returns an index key for each value that a requirement accepts.
-// It returns false if the requirement does not list them, as with != or exists.
+// It returns false if the requirement does not list them, as with != or exists, or
+// lists more than maxIndexKeys.
 func labelIndexKeys(namespace hash, r labels.Requirement) ([]hash, bool) {
 	switch r.Operator() {
 	case selection.Equals, selection.DoubleEquals, selection.In:
-		var indexKeys []hash
-		for value := range r.Values() {
-			indexKeys = append(indexKeys, namespace.with("label", r.Key(), value))
-		}
-		return indexKeys, true
+	default:
+		return nil, false
 	}
-	return nil, false
+
+	values := r.ValuesUnsorted()
+	if len(values) > maxIndexKeys {
+		return nil, false
+	}
+
+	ofLabel := namespace.with("label", r.Key())
+	indexKeys := make([]hash, len(values))
+	for i, value := range values {
+		indexKeys[i] = ofLabel.with(value)
+	}
+
+	// With a repeated key, an event would test the query several times.
+	slices.Sort(indexKeys)
+	return slices.Compact(indexKeys), true
 }

@@ -23,7 +23,9 @@ import (
 
 // Term selects the objects that an index has under any of some values.
 type Term struct {
-	Index  string
+	Index string
+	// Values is sorted, and has no repeats. It may be very long, because it may
+	// come from a tenant's selector.
 	Values []string
 }
 
@@ -34,7 +36,8 @@ type Term struct {
 // once for each.
 //
 // Its cost depends on the number of records of the rarest term (see Count), and
-// on the number of assumptions.
+// on the number of assumptions. It is never the product of one of these and the
+// number of a term's values.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -63,10 +66,17 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 		}
 	}
 
+	// The records are those of the rarest term, so only the others need a test.
+	var others []recordUnion
+	for at := range terms {
+		if t := &terms[at]; t != rarest {
+			others = append(others, s.recordsOf(t, count))
+		}
+	}
+
 	s.eachRecord(rarest, func(r *record) (wantsMore bool) {
-		// The records are those of the rarest term, so a single term needs no test.
-		matches := len(terms) < 2 || s.recordMatches(r, terms)
-		if !matches || s.isOverlaid(r) {
+		lacksRecord := func(other recordUnion) bool { return !other.has(r) }
+		if slices.ContainsFunc(others, lacksRecord) || s.isOverlaid(r) {
 			return true
 		}
 		return add(r.object)
@@ -118,11 +128,12 @@ func (s *Store) IndexValues(name string) (values []string) {
 // Without terms it returns nil, and counts all.
 func (s *Store) rarestTerm(terms []Term) (rarest *Term, fewest int) {
 	fewest = len(s.records)
-	for at, t := range terms {
+	for at := range terms {
 		count := 0
-		for _, value := range t.Values {
-			count += s.members(t.Index, value).len()
-		}
+		s.eachBucket(&terms[at], func(members recordSet) bool {
+			count += members.len()
+			return true
+		})
 		if rarest == nil || count < fewest {
 			rarest = &terms[at]
 			fewest = count
@@ -141,42 +152,101 @@ func (s *Store) members(index, value string) recordSet {
 	return recordSet{}
 }
 
+// eachBucket iterates over the buckets that a term's index has for its values.
+func (s *Store) eachBucket(t *Term, yield func(members recordSet) bool) {
+	position := s.indexPosition(t.Index)
+	if position < 0 {
+		return
+	}
+	buckets := s.indexes[position].buckets
+
+	// Walk through whichever are fewer. An informer may have a small store for each of
+	// hundreds of namespaces, and each of them would otherwise look up all values.
+	if len(buckets) < len(t.Values) {
+		for value, bucket := range buckets {
+			if hasSorted(t.Values, value) && !yield(bucket.members) {
+				return
+			}
+		}
+		return
+	}
+	for _, value := range t.Values {
+		if bucket := buckets[value]; bucket != nil && !yield(bucket.members) {
+			return
+		}
+	}
+}
+
 // eachRecord iterates over the records of a term, or over all if that is nil.
 func (s *Store) eachRecord(t *Term, yield func(*record) bool) {
 	if t == nil {
 		maps.Values(s.records)(yield)
 		return
 	}
-	for _, value := range t.Values {
-		for r := range s.members(t.Index, value).all {
+	s.eachBucket(t, func(members recordSet) bool {
+		for r := range members.all {
 			if !yield(r) {
-				return
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
-// recordMatches reports whether a record matches all terms.
-func (s *Store) recordMatches(r *record, terms []Term) bool {
-	return matchesAll(terms, func(index, value string) bool {
-		return s.members(index, value).has(r)
+// recordUnion holds the records that are in any of some sets.
+type recordUnion []recordSet
+
+func (u recordUnion) has(r *record) bool {
+	return slices.ContainsFunc(u, func(set recordSet) bool { return set.has(r) })
+}
+
+// recordsOf returns the records of a term, in which the caller will look for the
+// given number of candidates.
+func (s *Store) recordsOf(t *Term, candidates int) (buckets recordUnion) {
+	records := 0
+	s.eachBucket(t, func(members recordSet) bool {
+		buckets = append(buckets, members)
+		records += members.len()
+		return true
 	})
+
+	// Looking for thousands of candidates in each of thousands of buckets would take
+	// far longer than merging the buckets first.
+	const lookupsPerInsertion = 4
+	if candidates*len(buckets) <= lookupsPerInsertion*records {
+		return buckets
+	}
+	merged := make(map[*record]struct{}, records)
+	for _, members := range buckets {
+		for r := range members.all {
+			merged[r] = struct{}{}
+		}
+	}
+	return recordUnion{{many: merged}}
 }
 
 // assumptionMatches reports whether an assumed object matches all terms. Their
 // indexes must exist.
 func (s *Store) assumptionMatches(a *assumption, terms []Term) bool {
-	return matchesAll(terms, func(index, value string) bool {
-		return slices.Contains(a.indexed[s.indexPosition(index)], value)
-	})
-}
-
-// matchesAll reports whether has is true for at least one value of every term.
-func matchesAll(terms []Term, has func(index, value string) bool) bool {
 	for _, t := range terms {
-		if !slices.ContainsFunc(t.Values, func(value string) bool { return has(t.Index, value) }) {
+		if !overlap(t.Values, a.indexed[s.indexPosition(t.Index)]) {
 			return false
 		}
 	}
 	return true
+}
+
+// overlap reports whether two sorted slices have a value in common. Either or both
+// may be long.
+func overlap(a, b []string) bool {
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	return slices.ContainsFunc(a, func(value string) bool { return hasSorted(b, value) })
+}
+
+// hasSorted reports whether a sorted slice has a value.
+func hasSorted(sorted []string, value string) bool {
+	_, isFound := slices.BinarySearch(sorted, value)
+	return isFound
 }

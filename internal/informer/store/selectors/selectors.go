@@ -26,6 +26,10 @@ const (
 	// fewCandidates is the number of objects up to which checking each one is
 	// better than a further index.
 	fewCandidates = 64
+	// maxTerms is the number of a read's conditions that are considered for an index.
+	// A tenant's selector may have thousands, which every informer that the read
+	// asks would have to go through.
+	maxTerms = 32
 )
 
 // These names are chosen so that no user's index has them by chance.
@@ -64,35 +68,66 @@ type term struct {
 	label string // the key of the label, or "" if the term selects by owner
 }
 
-// termsOf returns the conditions of a read that an index can answer: the owner,
-// and the label requirements with =, == or in. It leaves out the other
-// operators, for which the caller must look at each object.
-func termsOf(ownerUID string, selectors []labels.Selector) (terms []term) {
-	if ownerUID != "" {
-		terms = append(terms, term{
-			Term: informer.Term{Index: ownerIndex, Values: []string{ownerUID}},
-		})
-	}
+// Query is what one read selects by. The read may pass it to the Indexes of several
+// informers, one after another, and its selectors are still taken apart only once.
+type Query struct {
+	OwnerUID  string // of the controlling owner; "" selects all
+	Selectors []labels.Selector
 
-	for _, selector := range selectors {
+	// terms holds the conditions that an index can answer, at most one for each
+	// index. It is valid once hasTerms is set.
+	terms    []term
+	hasTerms bool
+}
+
+// indexTerms returns the conditions that an index can answer: the owner, and the
+// label requirements with =, == or in. It leaves out the other operators, and what
+// comes after maxTerms. For those the caller must look at each object.
+func (q *Query) indexTerms() []term {
+	if q.hasTerms {
+		return q.terms
+	}
+	q.hasTerms = true
+
+	if q.OwnerUID != "" {
+		byOwner := informer.Term{Index: ownerIndex, Values: []string{q.OwnerUID}}
+		q.terms = append(q.terms, term{Term: byOwner})
+	}
+	for _, selector := range q.Selectors {
 		// A selector that matches nothing has no requirements. It needs no term,
 		// because the caller applies the selector anyway.
 		requirements, _ := selector.Requirements()
 		for _, r := range requirements {
+			if len(q.terms) == maxTerms {
+				return q.terms
+			}
 			switch r.Operator() {
 			case selection.Equals, selection.DoubleEquals, selection.In:
-				// A repeated value would make the store return its objects twice.
-				values := r.ValuesUnsorted()
-				slices.Sort(values)
-				byLabel := informer.Term{
-					Index:  labelIndexPrefix + r.Key(),
-					Values: slices.Compact(values),
-				}
-				terms = append(terms, term{Term: byLabel, label: r.Key()})
+				q.requireLabel(r.Key(), r.ValuesUnsorted())
 			}
 		}
 	}
-	return terms
+	return q.terms
+}
+
+// requireLabel adds the condition that a label has one of some values. It takes
+// over the slice.
+func (q *Query) requireLabel(label string, values []string) {
+	slices.Sort(values)
+	values = slices.Compact(values)
+
+	at := slices.IndexFunc(q.terms, func(t term) bool { return t.Index != ownerIndex && t.label == label })
+	if at < 0 {
+		byLabel := informer.Term{Index: labelIndexPrefix + label, Values: values}
+		q.terms = append(q.terms, term{Term: byLabel, label: label})
+		return
+	}
+
+	// An object has only one value for the label, which both conditions must accept.
+	q.terms[at].Values = slices.DeleteFunc(q.terms[at].Values, func(value string) bool {
+		_, isAccepted := slices.BinarySearch(values, value)
+		return !isAccepted
+	})
 }
 
 // indexFunc returns the function of the index that answers t.
@@ -115,42 +150,46 @@ func (t term) indexFunc() informer.IndexFunc {
 }
 
 // Narrow prepares a read of the informer's store that selects by controlling
-// owner or by labels. It appends index terms for ownerUID and selectors to
-// terms, and returns the result, which the caller passes to Store.Select. An
-// empty ownerUID or namespace means any.
+// owner or by labels. It appends index terms for q to terms, and returns the
+// result, which the caller passes to Store.Select. An empty namespace means any.
 //
 // Narrow builds a missing index if it can, which blocks while all objects are
 // indexed. It adds no further terms once few candidates remain. So the result
 // may match more than the wanted objects, and the caller must still filter by
 // owner and labels.
 func (s *Indexes) Narrow(
-	i *informer.Informer,
-	namespace string,
-	terms []informer.Term,
-	ownerUID string,
-	selectors ...labels.Selector,
+	i *informer.Informer, namespace string, terms []informer.Term, q *Query,
 ) []informer.Term {
-	store := i.Store().ForNamespace(namespace)
-
-	// Use the existing indexes first, because they may make a new one unnecessary.
-	var unindexed []term
-	for _, t := range termsOf(ownerUID, selectors) {
-		switch {
-		case store.Count(terms) <= fewCandidates:
-			return terms
-		case s.names()[t.Index]:
-			terms = append(terms, t.Term)
-		default:
-			unindexed = append(unindexed, t)
-		}
+	if q.OwnerUID == "" && len(q.Selectors) == 0 {
+		return terms
 	}
 
-	for _, t := range unindexed {
-		if store.Count(terms) <= fewCandidates {
-			break
+	// Taking a long selector apart may cost more than to test a few objects.
+	store := i.Store().ForNamespace(namespace)
+	candidates := store.Count(terms)
+	if candidates <= fewCandidates {
+		return terms
+	}
+
+	// Only the new term is counted, because an earlier one may have many values.
+	add := func(t term) {
+		terms = append(terms, t.Term)
+		candidates = min(candidates, store.Count(terms[len(terms)-1:]))
+	}
+
+	// Use the existing indexes first, because they may make a new one unnecessary.
+	existing := s.names()
+	for _, t := range q.indexTerms() {
+		if candidates > fewCandidates && existing[t.Index] {
+			add(t)
+		}
+	}
+	for _, t := range q.indexTerms() {
+		if candidates <= fewCandidates || existing[t.Index] {
+			continue
 		}
 		if exists := s.ensureIndex(i, t); exists {
-			terms = append(terms, t.Term)
+			add(t)
 		}
 	}
 	return terms

@@ -1,0 +1,97 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/randtest"
+	"github.com/gocampus/hark/internal/testing/watchtest"
+)
+
+// numbered returns a store of count objects, whose versions begin at 1. The index
+// "name" has a bucket for each object, and "digit" has ten.
+func numbered(t *testing.T, count int) *Store {
+	s, w := New(Options{})
+	byName := func(dst []string, o *wire.Object) ([]string, error) { return append(dst, o.Key().Name), nil }
+	byDigit := func(dst []string, o *wire.Object) ([]string, error) { return append(dst, lastDigit(o)), nil }
+	for name, f := range map[string]IndexFunc{"name": byName, "digit": byDigit} {
+		if err := w.AddIndex(name, f); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for n := range count {
+		w.Put(watchtest.Object(fmt.Sprintf("%d@%d", n, n+1)))
+	}
+	return s
+}
+
+func lastDigit(o *wire.Object) string {
+	name := o.Key().Name
+	return name[len(name)-1:]
+}
+
+// numbers returns the values from 0 to count-1, sorted as strings.
+func numbers(count int) (values []string) {
+	for n := range count {
+		values = append(values, fmt.Sprint(n))
+	}
+	slices.Sort(values)
+	return values
+}
+
+// A term may have fewer or more values than its index has buckets, and may or may
+// not be the rarest.
+func TestSelect_agreesWithAScan(t *testing.T) {
+	random := randtest.New(t)
+	s := numbered(t, 300)
+	some := func(count int) []string {
+		share := random.IntN(100)
+		return slices.DeleteFunc(numbers(count), func(string) bool { return random.IntN(100) > share })
+	}
+
+	for range 300 {
+		names := some(random.IntN(1000))
+		digits := some(random.IntN(30))
+		want := slices.DeleteFunc(s.Snapshot(), func(o *wire.Object) bool {
+			return !slices.Contains(names, o.Key().Name) || !slices.Contains(digits, lastDigit(o))
+		})
+		got := s.Select([]Term{{"name", names}, {"digit", digits}}, 0)
+
+		byKey := func(a, b *wire.Object) int { return a.Key().Compare(b.Key()) }
+		slices.SortFunc(got, byKey)
+		slices.SortFunc(want, byKey)
+		if !slices.Equal(got, want) {
+			t.Fatalf("%d names and the digits %v select %d objects; want %d", len(names), digits, len(got), len(want))
+		}
+	}
+}
+
+// A term must not repeat a value. This one does, so that the count shows how often
+// the value was looked up.
+func TestCount_looksUpNoMoreValuesThanThereAreBuckets(t *testing.T) {
+	term := Term{"name", slices.Repeat([]string{"7"}, 100_000)}
+	if lookups := numbered(t, 10).Count([]Term{term}); lookups != 1 {
+		t.Errorf("the value was looked up %d times", lookups)
+	}
+}
+
+// Each candidate is looked up in each set of the result.
+func TestRecordsOf_mergesBucketsOnlyIfThatSavesLookups(t *testing.T) {
+	s := numbered(t, 1000)
+	for _, c := range []struct {
+		index                    string
+		values, candidates, sets int
+	}{
+		{index: "name", values: 1000, candidates: 1000, sets: 1},
+		{index: "name", values: 1000, candidates: 1, sets: 1000},
+		{index: "digit", values: 10, candidates: 100, sets: 10},
+		{index: "digit", values: 2, candidates: 200, sets: 2},
+	} {
+		if got := len(s.recordsOf(&Term{c.index, numbers(c.values)}, c.candidates)); got != c.sets {
+			t.Errorf("%+v: got %d sets", c, got)
+		}
+	}
+}
