@@ -42,16 +42,8 @@ func fieldsStatus(o map[string]any) string {
 
 // showsField reports whether a field with this name belongs on the line.
 func showsField(name string) bool {
-	if !isShortText(name) || needsQuotes(name) {
+	if !isShortText(name) || needsQuotes(name) || suggestsCredential(name) {
 		return false
-	}
-
-	// Some operators publish a credential in the status, and the user has not
-	// asked to see it.
-	for _, suffix := range [...]string{"key", "password", "secret", "token"} {
-		if strings.HasSuffix(strings.ToLower(name), suffix) {
-			return false
-		}
 	}
 
 	// Most kinds have this field, and by itself it says nothing about the state.
@@ -72,7 +64,7 @@ func formatScalar(value any) string {
 	case float64:
 		formatted = strconv.FormatFloat(v, 'f', -1, 64)
 	}
-	if !isShortText(formatted) {
+	if !isShortText(formatted) || mayContainCredential(formatted) {
 		return ""
 	}
 

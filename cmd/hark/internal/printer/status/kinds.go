@@ -201,13 +201,15 @@ var summaryConditions = []struct{ conditionType, label string }{
 // wanted replicas. Otherwise it returns a few fields of the status.
 func genericStatus(o map[string]any) string {
 	for _, c := range summaryConditions {
-		if status := textAt(findCondition(o, c.conditionType), "status"); status != "" {
+		status := textAt(findCondition(o, c.conditionType), "status")
+		if status != "" && !mayContainCredential(status) {
 			return formatKeyValue(c.label, status)
 		}
 	}
 
 	for _, name := range [...]string{"phase", "state"} {
-		if value := textAt(o, "status", name); value != "" {
+		value := textAt(o, "status", name)
+		if value != "" && !mayContainCredential(value) {
 			return formatKeyValue(name, value)
 		}
 	}
