@@ -1,8 +1,11 @@
 package status
 
 import (
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gocampus/hark/internal/display/redact"
 )
 
 // Some operators publish a credential in the status of a custom resource, and
@@ -58,4 +61,13 @@ func mayContainCredential(value string) bool {
 	}
 
 	return strings.Contains(strings.ToLower(value), "bearer ")
+}
+
+// urlLogin matches "://user:password@", and captures what precedes the password.
+// It stops at a slash, so that it spares https://registry:5000/image@digest.
+var urlLogin = regexp.MustCompile(`(://[^\s/:]*:)[^\s/]+@`)
+
+// redactURLPasswords is for a message that is too useful to be left out.
+func redactURLPasswords(message string) string {
+	return urlLogin.ReplaceAllString(message, "${1}"+redact.Mask+"@")
 }

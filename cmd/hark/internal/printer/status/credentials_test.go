@@ -74,3 +74,18 @@ func TestOf_showsOrdinaryFields(t *testing.T) {
 		}
 	}
 }
+
+func TestOf_redactsThePasswordOfAURLInAnEvent(t *testing.T) {
+	const image = "cannot pull https://registry:5000/web@sha256:abc"
+	for message, want := range map[string]string{
+		"dial redis://:d@cache:6379 failed":  "dial redis://:REDACTED@cache:6379 failed",
+		"amqp://ann:a@b@mq, ftp://bob:c@ftp": "amqp://ann:REDACTED@mq, ftp://bob:REDACTED@ftp",
+		image:                                image,
+	} {
+		for _, field := range []string{"message", "note"} {
+			if got := Of("", "Event", map[string]any{field: message}, time.Time{}); got != want {
+				t.Errorf("the %s %q is shown as %q; want %q", field, message, got, want)
+			}
+		}
+	}
+}

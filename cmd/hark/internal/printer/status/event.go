@@ -23,7 +23,8 @@ func eventStatus(o map[string]any, now time.Time) string {
 		textAt(o, "type"),
 		textAt(o, "reason"),
 		cmp.Or(objectReferenceAt(o, "involvedObject"), objectReferenceAt(o, "regarding")))
-	summary := joinNonEmpty(": ", columns, cmp.Or(textAt(o, "message"), textAt(o, "note")))
+	message := cmp.Or(textAt(o, "message"), textAt(o, "note"))
+	summary := joinNonEmpty(": ", columns, redactURLPasswords(message))
 
 	for _, path := range [...][]string{{"series", "count"}, {"count"}, {"deprecatedCount"}} {
 		if n, _ := intAt(o, path...); n > 1 {
