@@ -88,6 +88,12 @@ type Env struct {
 	// CanWait is true if the command has the flag --wait, so that the advice for
 	// an error may suggest it.
 	CanWait bool
+	// KubectlFlags repeats the user's connection flags, such as " --as bob". Each
+	// hint that advises a kubectl command appends them to it, because the command
+	// would otherwise ask another cluster, or as another user.
+	KubectlFlags string
+	// KubeconfigFlag is the part of KubectlFlags that "kubectl config" needs.
+	KubeconfigFlag string
 	// Timestamps makes Log begin each message with the time.
 	Timestamps bool
 

@@ -56,8 +56,9 @@ func (env *Env) Log(lines string) {
 func (env *Env) LogMessage(m text.Message, pairs ...string) { env.Log(env.Say(m, pairs...)) }
 
 // Warn logs a warning as one line, and below it a hint that says what to do.
-func (env *Env) Warn(warning string, hint text.Message) {
-	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint))
+// The pairs fill the placeholders of the hint.
+func (env *Env) Warn(warning string, hint text.Message, pairs ...string) {
+	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint, pairs...))
 }
 
 // WriteStderr writes a block to standard error in one piece. It ignores errors,

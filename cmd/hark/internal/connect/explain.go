@@ -72,12 +72,12 @@ func Explain(env *cmdutil.Env, err error) *cmdutil.Failure {
 // either altogether or in the requested version.
 func explainUnknownKind(env *cmdutil.Env, f *cmdutil.Failure, unknown *kube.NoKindError) {
 	f.Message = "error: " + unknown.Error()
-	f.Try = "kubectl api-resources"
+	f.Try = "kubectl api-resources" + env.KubectlFlags
 	switch {
 	case unknown.Served != "":
 		f.Try = env.Say(text.TryNoVersion, "kind", kindWithoutVersion(unknown))
 	case env.CanWait:
-		f.Try = env.Say(text.TryAPIResources)
+		f.Try = env.Say(text.TryAPIResources, "flags", env.KubectlFlags)
 	}
 }
 
@@ -130,7 +130,7 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 		f.Message = fmt.Sprintf(
 			"The connection to the server %s was refused - did you specify the right host or port?",
 			hostOf(e.Host))
-		f.Try = env.Say(text.TryClusterInfoOrDemo, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryClusterInfoOrDemo, "flags", env.KubectlFlags, "demo", env.ProgramName)
 	case isCertificateError(cause):
 		f.Message = "Unable to connect to the server: " + cause.Error()
 		f.Try = env.Say(text.TryCertificate)
@@ -140,7 +140,7 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 			why = env.Say(text.NoAnswerInTime, "time", e.limit.String())
 		}
 		f.Message = fmt.Sprintf("Unable to connect to the server: %s: %s", hostOf(e.Host), why)
-		f.Try = env.Say(text.TryClusterInfoOrDemo, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryClusterInfoOrDemo, "flags", env.KubectlFlags, "demo", env.ProgramName)
 	}
 }
 
@@ -176,7 +176,7 @@ var reasons = map[watcherr.Type]metav1.StatusReason{
 func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 	if answer.Reason == metav1.StatusReasonUnauthorized {
 		f.Message = "error: You must be logged in to the server (Unauthorized)"
-		f.Try = env.Say(text.TryLogin)
+		f.Try = env.Say(text.TryLogin, "flags", env.KubectlFlags)
 		return
 	}
 
@@ -187,7 +187,7 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 
 	switch answer.Reason {
 	case metav1.StatusReasonForbidden:
-		f.Try = env.Say(text.TryLogin)
+		f.Try = env.Say(text.TryLogin, "flags", env.KubectlFlags)
 	case metav1.StatusReasonBadRequest:
 		// The server rejects a field selector with "field label not supported".
 		if strings.Contains(answer.Message, "field label") {
@@ -195,7 +195,7 @@ func explainStatus(env *cmdutil.Env, f *cmdutil.Failure, answer metav1.Status) {
 		}
 	case metav1.StatusReasonNotFound:
 		if answer.Details != nil && answer.Details.Kind == "namespaces" {
-			f.Try = env.Say(text.TryNamespaces)
+			f.Try = env.Say(text.TryNamespaces, "flags", env.KubectlFlags)
 		}
 	}
 }

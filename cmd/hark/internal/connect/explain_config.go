@@ -28,7 +28,7 @@ var flagMistakes = []struct {
 // contexts.
 func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, err *ConfigError) {
 	f.Message = "error: " + err.Error()
-	f.Try = env.Say(text.TryContexts)
+	f.Try = env.Say(text.TryContexts, "flags", env.KubeconfigFlag)
 
 	for _, mistake := range flagMistakes {
 		if strings.Contains(err.Error(), mistake.part) {

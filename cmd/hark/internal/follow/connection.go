@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -17,9 +18,10 @@ import (
 //
 // It is not safe for concurrent use; the stream that owns it holds stream.mu.
 type connectionReporter struct {
-	kind      kube.Kind
-	namespace string // "" for all namespaces
-	lang      text.Lang
+	kind         kube.Kind
+	namespace    string // "" for all namespaces
+	lang         text.Lang
+	kubectlFlags string // from Options
 	// isPerNamespace is true if the informer has a separate watch for each of its
 	// namespaces. Notices then name the namespace.
 	isPerNamespace bool
@@ -78,11 +80,11 @@ func (r *connectionReporter) hint(err *watcherr.Error, why failureReason) string
 	case err.Type == watcherr.Forbidden:
 		return r.permissionCheckCommand(err)
 	case err.Type == watcherr.Unauthorized:
-		return r.lang.Say(text.TryLogin)
+		return r.lang.Say(text.TryLogin, "flags", r.kubectlFlags)
 	case err.Type == watcherr.NotFound:
-		return r.lang.Say(text.TryInstallCRD)
+		return r.lang.Say(text.TryInstallCRD, "flags", r.kubectlFlags)
 	case why.unreachable:
-		return r.lang.Say(text.TryClusterInfo)
+		return r.lang.Say(text.TryClusterInfo, "flags", r.kubectlFlags)
 	}
 	return r.lang.Say(text.TryServerHealth)
 }
@@ -133,7 +135,7 @@ func (r *connectionReporter) permissionCheckCommand(reason *watcherr.Error) stri
 		verb = "watch"
 	}
 	return r.lang.Say(text.TryCanI,
-		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags())
+		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags(), "flags", r.kubectlFlags)
 }
 
 // isAboutWatch reports whether the server has refused the verb watch rather
@@ -151,5 +153,5 @@ func (r *connectionReporter) namespaceFlags() string {
 	case r.namespace == "":
 		return " -A"
 	}
-	return " -n " + r.namespace
+	return " -n " + console.Quote(r.namespace)
 }

@@ -283,3 +283,20 @@ func TestReasonOf_keepsTheMessageOfTheServer(t *testing.T) {
 		t.Errorf("%+v; want the server's words", got)
 	}
 }
+
+func TestConnectionReporter_repeatsTheConnectionFlags(t *testing.T) {
+	silent := reflector.Status{
+		Phase:  reflector.PhaseWaiting,
+		Reason: &watcherr.Error{Type: watcherr.Unavailable, Err: os.ErrDeadlineExceeded},
+	}
+	reporter := &connectionReporter{kind: pods, namespace: "a b", kubectlFlags: " --as bob"}
+	got := messages(reporter, text.English, well, silent,
+		failing(reflector.PhaseWaiting, watcherr.Unauthorized, "no"),
+		failing(reflector.PhaseWaiting, watcherr.Forbidden, "no"))
+
+	for _, want := range []string{"cluster-info", "auth whoami", "auth can-i list pods -n 'a b'"} {
+		if !strings.Contains(strings.Join(got, "\n"), "try: kubectl "+want+" --as bob") {
+			t.Errorf("no %s with the flags in %q", want, got)
+		}
+	}
+}

@@ -80,6 +80,9 @@ type Options struct {
 	Say func(string)
 	// Lang is the language of the notices. The default is English.
 	Lang text.Lang
+	// KubectlFlags is appended to the kubectl commands that notices advise; see
+	// cmdutil.Env.
+	KubectlFlags string
 	// SlowAfter is how long a first list may take before the wait is reported to
 	// Say; 0 means that it is never reported.
 	SlowAfter time.Duration

@@ -37,6 +37,7 @@ func (s *stream) handleStatus(reflector.Status) {
 				namespace:      cmp.Or(w.Namespace, s.source.Options().Namespace),
 				isPerNamespace: w.Namespace != "",
 				lang:           s.follower.options.Lang,
+				kubectlFlags:   s.follower.options.KubectlFlags,
 			}
 		}
 		reporters[w.Namespace] = reporter

@@ -78,3 +78,16 @@ func TestKubeconfig_canBeAPipe(t *testing.T) {
 		}
 	}
 }
+
+// Both the pipe and hark's copy of it are gone when the user reads the hint.
+func TestHints_haveAPlaceholderForAPipedKubeconfig(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	content := read(t, c.kubeconfig)
+	pipe := c.newPipe()
+	go func() { _ = os.WriteFile(pipe, []byte(content), 0) }()
+
+	got := run(t.Context(), nil, "hark", "watch", "widgets", "--kubeconfig", pipe)
+	if want := "try: kubectl api-resources --kubeconfig PATH, "; !strings.Contains(got.err, want) {
+		t.Errorf("no %q in\n%s", want, got.err)
+	}
+}

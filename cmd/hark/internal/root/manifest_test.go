@@ -119,7 +119,7 @@ func TestManifest_givesEachVersionOfTheScriptsItsOwnConfigMap(t *testing.T) {
 func TestManifest_labelsEachObjectForTheUninstall(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	_, out, _ := c.manifestPod("--script doc.go --shards 2 --allow get=nodes --allow get=pods:n=other")
-	selector, err := labels.Parse(regexp.MustCompile(`-A -l (.*)`).FindStringSubmatch(out)[1])
+	selector, err := labels.Parse(regexp.MustCompile(`-A -l (\S+)`).FindStringSubmatch(out)[1])
 	c.do(err)
 
 	for _, document := range strings.Split(out, "---\n")[1:] {
@@ -222,7 +222,9 @@ func TestManifest_namesTheSameRequestAboveItsLimitEveryTime(t *testing.T) {
 
 func TestManifest_saysHowToReachMetricsAndDashboard(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	const forward = `  kubectl -n ops port-forward "$(kubectl -n ops get lease job -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1)" `
+	kubectl := "kubectl -n ops" + c.kubeconfigFlag()
+	forward := "  " + kubectl + ` port-forward "$(` + kubectl +
+		` get lease job -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1)" `
 	for flags, want := range map[string]string{
 		"": "8080 8088\nMetrics: http://localhost:8080/metrics\n" +
 			"Dashboard: http://localhost:8088/\n",
@@ -274,7 +276,7 @@ func TestManifest_suggestsNoFlagOfOtherCommands(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
 		"widgets", "--image", "i:1", "--", "./x")
-	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "\ntry: kubectl api-resources\n") {
+	if got.code != cmdutil.ExitError || !strings.HasSuffix(got.err, "\ntry: kubectl api-resources"+c.kubeconfigFlag()+"\n") {
 		t.Errorf("exit %d\n%s", got.code, got.err)
 	}
 }
@@ -373,7 +375,7 @@ func TestManifest_writesTheRightsForAScope(t *testing.T) {
 		"- --related-optional=owned=gadgetry.example.com\n": 1,
 		"- --namespace=":                                    0,
 		"kind: ClusterRoleBinding\n":                        2,
-		"--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE\n": 1,
+		"--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE --kubeconfig ": 1,
 	} {
 		if strings.Count(got.out, text) != times {
 			t.Errorf("want %d times %q in\n%s", times, text, got.out)

@@ -85,6 +85,9 @@ func addRootFlags(env *cmdutil.Env, root *cobra.Command) {
 func prepareCommand(env *cmdutil.Env, cmd *cobra.Command) error {
 	env.CommandPath = cmd.CommandPath()
 	env.CanWait = cmd.Flags().Lookup("wait") != nil
+	env.KubectlFlags = connect.KubectlFlags(cmd.Flags())
+	env.KubeconfigFlag = connect.KubeconfigFlag(cmd.Flags())
+
 	if err := checkLang(env, cmd); err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func TestRunOnce_endsWith1WhenItCouldNotList(t *testing.T) {
 
 func TestRunOnce_failsAtOnceForAMissingType(t *testing.T) {
 	for args, want := range map[string]string{
-		"pods":                "\ntry: kubectl auth can-i list pods -n default\n",
+		"pods":                "\ntry: kubectl auth can-i list pods -n default --kubeconfig ",
 		"widgets.example.com": `error: the server doesn't have a resource type "widgets" in group "example.com"`,
 		"deploy/web":          `Error from server (NotFound): deployments.apps "web" not found`,
 		"pods -s 127.0.0.1:1": "The connection to the server 127.0.0.1:1 was refused",

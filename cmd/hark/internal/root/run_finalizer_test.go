@@ -246,9 +246,9 @@ func TestFinalizer_reportsRefusedRequests(t *testing.T) {
 		flags, want string
 		fault       harktest.Fault
 	}{
-		{"", "can-i list nodes -A", deny(0)},
-		{"", "can-i watch nodes -A", deny(1)},
-		{"", "can-i patch nodes -A", deny(2)},
+		{"", "can-i list nodes -A --kubeconfig ", deny(0)},
+		{"", "can-i watch nodes -A --kubeconfig ", deny(1)},
+		{"", "can-i patch nodes -A --kubeconfig ", deny(2)},
 		{"", "add finalizer", harktest.Fault{Verb: "patch", Code: 403}},
 		{"--when=false", "add finalizer example.com/x", harktest.Fault{Verb: "patch", Code: 403}},
 		{"-l other", "no search", harktest.Fault{Resource: "nodes", Code: 400, Message: "no search"}},

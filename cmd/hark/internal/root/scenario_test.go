@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -79,6 +80,9 @@ var unixWording = strings.NewReplacer(
 	syscall.ENOENT.Error(), "no such file or directory",
 )
 
+// quotedPath matches a path in a hint, which has quotes only on some machines.
+var quotedPath = regexp.MustCompile(`--kubeconfig ['"](\$DIR/\w+)['"]`)
+
 // closedPort returns an unused local port.
 func closedPort(t *testing.T) string {
 	t.Helper()
@@ -141,6 +145,7 @@ func TestUsageAndConfigurationErrors_matchTheRecordedOutput(t *testing.T) {
 
 		result := run(t.Context(), nil, args...).String()
 		result = strings.NewReplacer(dir, "$DIR", ":"+port, ":$CLOSED").Replace(result)
+		result = quotedPath.ReplaceAllString(result, "--kubeconfig $1")
 		got.WriteString(line + unixWording.Replace(result) + "\n")
 	}
 

@@ -35,7 +35,7 @@ func TestWatch_waitsForAMissingPermission(t *testing.T) {
 	hark := c.watch("pods")
 	hark.says("Pod: forbidden, retrying until permission is granted: ")
 	hark.says(forbiddenPods + "\n" +
-		"try: kubectl auth can-i list pods -n default\n")
+		"try: kubectl auth can-i list pods -n default" + c.kubeconfigFlag() + "\n")
 
 	lift()
 	hark.prints("Added    default/a 0/1 Pending\n")
@@ -116,7 +116,7 @@ func TestWatch_rejectsAnUnknownType(t *testing.T) {
 		t.Errorf("exit %d; want 1", code)
 	}
 	want := "error: the server doesn't have a resource type \"x\"\n" +
-		"try: kubectl api-resources, or --wait to wait until the server has it\n"
+		"try: kubectl api-resources" + c.kubeconfigFlag() + ", or --wait to wait until the server has it\n"
 	if hark.err.String() != want || hark.out.String() != "" {
 		t.Errorf("stderr %q, stdout %q; want %q", hark.err, hark.out, want)
 	}
@@ -157,15 +157,16 @@ func TestWatch_doesNotWaitForAnImpossibleType(t *testing.T) {
 
 func TestNoWait_failsAtOnce(t *testing.T) {
 	for args, want := range map[string]string{
-		"pods": forbiddenPods + "\ntry: kubectl auth can-i list pods -n default\n",
+		"pods": forbiddenPods + "\ntry: kubectl auth can-i list pods -n default$FLAGS\n",
 		"widgets.example.com": "error: the server doesn't have a resource type \"widgets\" " +
 			"in group \"example.com\"\n" +
-			"try: kubectl api-resources, or --wait to wait until the server has it\n",
+			"try: kubectl api-resources$FLAGS, or --wait to wait until the server has it\n",
 		"deploy/web": "Error from server (NotFound): deployments.apps \"web\" not found\n",
 	} {
 		c := newCluster(t, harktest.Options{})
 		c.Inject(harktest.Fault{Resource: "pods", Code: 403, Message: forbiddenPods})
 		hark := c.watch(args, "--no-wait")
+		want = strings.ReplaceAll(want, "$FLAGS", c.kubeconfigFlag())
 		if code := hark.exit(); code != cmdutil.ExitError || !strings.HasSuffix(hark.err.String(), want) {
 			t.Errorf("%s: exit %d, %q; want %q", args, code, hark.err, want)
 		}
@@ -203,7 +204,7 @@ func TestWatch_failsForAKindThatCannotBeWatched(t *testing.T) {
 	hark := c.watch("tokenreviews")
 	if code := hark.exit(); code != cmdutil.ExitError ||
 		!strings.Contains(hark.err.String(), "(MethodNotAllowed)") ||
-		!strings.HasSuffix(hark.err.String(), "try: kubectl api-resources --verbs=list,watch\n") {
+		!strings.HasSuffix(hark.err.String(), "try: kubectl api-resources --verbs=list,watch"+c.kubeconfigFlag()+"\n") {
 		t.Errorf("exit %d: %s", code, hark.err)
 	}
 }
@@ -215,7 +216,7 @@ func TestWatch_failsOrWaitsForAMissingNamespace(t *testing.T) {
 		t.Errorf("exit %d; want 1", code)
 	}
 	want := "Error from server (NotFound): namespaces \"shop\" not found\n" +
-		"try: kubectl get namespaces, or --wait to wait until it exists\n"
+		"try: kubectl get namespaces" + c.kubeconfigFlag() + ", or --wait to wait until it exists\n"
 	if hark.err.String() != want {
 		t.Errorf("stderr %q; want %q", hark.err, want)
 	}

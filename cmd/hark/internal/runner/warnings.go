@@ -136,7 +136,8 @@ func (r *reporter) printProblem(what string, err error) {
 	case controller.RequestsFail:
 		r.env.Warn(r.env.Say(text.RequestsKeepFailing, "reason", err.Error()), text.TryServerHealth)
 	case engine.LookupFailed:
-		r.env.Warn(r.env.Say(text.DeletionUnknown, "reason", err.Error()), text.TryGetObject)
+		warning := r.env.Say(text.DeletionUnknown, "reason", err.Error())
+		r.env.Warn(warning, text.TryGetObject, "flags", r.env.KubectlFlags)
 	default:
 		r.env.Log(text.Printable(cmdutil.OneLine(line)))
 	}

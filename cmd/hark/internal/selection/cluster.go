@@ -128,14 +128,15 @@ func (c *Cluster) WithTargets(targets []Target) *Cluster {
 // FollowOptions returns the options that all commands share.
 func (c *Cluster) FollowOptions() follow.Options {
 	return follow.Options{
-		Client:    c.Client,
-		NoWait:    c.flags.NoWait,
-		Lang:      c.env.Lang,
-		Say:       c.env.Log,
-		SlowAfter: c.env.SlowAfter(),
-		Reflector: c.env.Hooks.Reflector,
-		Ready:     c.env.Hooks.Ready,
-		ByKey:     c.flags.ByKey,
+		Client:       c.Client,
+		NoWait:       c.flags.NoWait,
+		Lang:         c.env.Lang,
+		Say:          c.env.Log,
+		KubectlFlags: c.env.KubectlFlags,
+		SlowAfter:    c.env.SlowAfter(),
+		Reflector:    c.env.Hooks.Reflector,
+		Ready:        c.env.Hooks.Ready,
+		ByKey:        c.flags.ByKey,
 	}
 }
 

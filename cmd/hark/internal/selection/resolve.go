@@ -192,7 +192,7 @@ func (c *Cluster) kindOfTarget(
 			Code: cmdutil.ExitError,
 			Message: fmt.Sprintf("Error from server (MethodNotAllowed): the server does not allow "+
 				"this method on the requested resource: watch %s", kind),
-			Try: c.env.Say(text.TryWatchable),
+			Try: c.env.Say(text.TryWatchable, "flags", c.env.KubectlFlags),
 		}
 	}
 	return kind, nil, nil

@@ -38,7 +38,9 @@ var (
 	LargeCertificate = message(
 		"{file} is too large for a certificate or key",
 		"{file} 太大，不是证书或私钥")
-	TryContexts = message("kubectl config get-contexts", "kubectl config get-contexts")
+	TryContexts = message(
+		"kubectl config get-contexts{flags}",
+		"kubectl config get-contexts{flags}")
 
 	TryCertificatePaths = message(
 		"paths of files that exist, for --certificate-authority, --client-certificate and --client-key and for those in the kubeconfig",
@@ -61,14 +63,14 @@ var (
 	NoAnswerInTime = message("no answer within {time}", "{time} 内没有响应")
 
 	TryClusterInfoOrDemo = message(
-		"kubectl cluster-info, to see whether the cluster runs and where; without a cluster: {demo} demo",
-		"用 kubectl cluster-info 查看集群是否在运行、地址是什么；没有集群时：{demo} demo")
+		"kubectl cluster-info{flags}, to see whether the cluster runs and where; without a cluster: {demo} demo",
+		"用 kubectl cluster-info{flags} 查看集群是否在运行、地址是什么；没有集群时：{demo} demo")
 	TryCertificate = message(
 		"--certificate-authority PATH, or the kubeconfig that belongs to this cluster",
 		"--certificate-authority PATH，或换用这个集群的 kubeconfig")
 	TryLogin = message(
-		"kubectl auth whoami, then log in again or renew the token",
-		"kubectl auth whoami，然后重新登录或更新令牌")
+		"kubectl auth whoami{flags}, then log in again or renew the token",
+		"kubectl auth whoami{flags}，然后重新登录或更新令牌")
 )
 
 // ConfigPlaces translates the places in which hark looked for a kubeconfig. Each

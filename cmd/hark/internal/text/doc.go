@@ -8,7 +8,8 @@
 // must give exactly these.
 //
 // A message whose name begins with Try is a hint. It is printed after "try: ",
-// below an error or a warning.
+// below an error or a warning. If a message advises a kubectl command, {flags}
+// repeats the user's connection flags; see cmdutil.Env.KubectlFlags.
 //
 // Some output is not in the catalogue:
 //

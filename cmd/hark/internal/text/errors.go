@@ -49,22 +49,22 @@ var (
 // connect and selection.
 var (
 	TryAPIResources = message(
-		"kubectl api-resources, or --wait to wait until the server has it",
-		"kubectl api-resources；或加 --wait 一直等到它出现")
+		"kubectl api-resources{flags}, or --wait to wait until the server has it",
+		"kubectl api-resources{flags}；或加 --wait 一直等到它出现")
 	TryNoVersion = message("{kind}, without a version", "{kind}，不写版本")
 
 	TryTypesInsteadOfAll = message(
 		"{command} watch pods,services,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs; only kubectl get knows the type all",
 		"{command} watch pods,services,deployments,replicasets,statefulsets,daemonsets,jobs,cronjobs；只有 kubectl get 支持类型 all")
 	TryWatchable = message(
-		"kubectl api-resources --verbs=list,watch",
-		"kubectl api-resources --verbs=list,watch")
+		"kubectl api-resources --verbs=list,watch{flags}",
+		"kubectl api-resources --verbs=list,watch{flags}")
 	TryFieldSelector = message(
 		"--field-selector metadata.name=NAME; which other fields can be selected depends on the type, labels (-l) always can",
 		"--field-selector metadata.name=NAME；其他可用的字段因类型而异，标签（-l）总是可用")
 	TryNamespaces = message(
-		"kubectl get namespaces, or --wait to wait until it exists",
-		"kubectl get namespaces；或加 --wait 一直等到它出现")
+		"kubectl get namespaces{flags}, or --wait to wait until it exists",
+		"kubectl get namespaces{flags}；或加 --wait 一直等到它出现")
 )
 
 // Usage errors of --namespace-selector, from package selection. ":n=" is the

@@ -55,10 +55,10 @@ var (
 
 	ManifestClusterBinding = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
 To limit them, leave it out, and bind the role in each selected namespace:
-  kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`,
+  kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE{flags}`,
 		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
 如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
-  kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE`)
+  kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE{flags}`)
 	ManifestUndo = message(
 		"kubectl rollout undo restores scripts, but not permissions. If those changed, apply the old manifest.",
 		"kubectl rollout undo 只恢复脚本，不恢复权限。如果权限有变，请重新 apply 旧的清单。")

@@ -68,8 +68,8 @@ var (
 		"cannot tell whether a failed object was deleted, so it counts as parked: {reason}",
 		"无法确认失败的对象是否已删除，按已搁置统计：{reason}")
 	TryGetObject = message(
-		"kubectl get, to see whether the parked objects still exist",
-		"用 kubectl get 查看已搁置的对象是否还在")
+		"kubectl get TYPE NAME{flags}, to see whether the parked objects still exist",
+		"用 kubectl get TYPE NAME{flags} 查看已搁置的对象是否还在")
 )
 
 // The error for unfinished objects, of which there are {left}. It gets one of

@@ -185,3 +185,18 @@ func TestPrintable_replacesControlCharacters(t *testing.T) {
 		}
 	}
 }
+
+// Without the user's flags, kubectl would ask another cluster, or as another user.
+func TestMessages_repeatTheConnectionFlagsAfterKubectl(t *testing.T) {
+	command := regexp.MustCompile(`kubectl (api-resources|auth|cluster-info|config|create|get[ ,])`)
+	exempt := []Message{
+		WatchLong, TryTypesInsteadOfAll, // these only compare hark with kubectl
+		NoticeNotElected, // "hark inspect" does not know the cluster
+	}
+
+	for _, m := range catalogue(t) {
+		if command.MatchString(m.en) && !strings.Contains(m.en, "{flags}") && !slices.Contains(exempt, m) {
+			t.Errorf("%q lacks {flags}", m.en)
+		}
+	}
+}

@@ -99,17 +99,17 @@ var (
 	HintLine = message("try: {command}", "try: {command}")
 
 	TryCanI = message(
-		"kubectl auth can-i {verb} {resource}{scope}",
-		"kubectl auth can-i {verb} {resource}{scope}")
+		"kubectl auth can-i {verb} {resource}{scope}{flags}",
+		"kubectl auth can-i {verb} {resource}{scope}{flags}")
 	TryClusterInfo = message(
-		"kubectl cluster-info, to see whether the cluster runs",
-		"用 kubectl cluster-info 查看集群是否在运行")
+		"kubectl cluster-info{flags}, to see whether the cluster runs",
+		"用 kubectl cluster-info{flags} 查看集群是否在运行")
 	TryServerHealth = message(
 		"if this keeps happening, check the API server and any proxy in front of it",
 		"如果反复出现，请检查 API server 及其前面的代理")
 	TryInstallCRD = message(
-		"install the CRD, or find the type's name and version with kubectl api-resources",
-		"安装 CRD，或用 kubectl api-resources 核对类型的名字和版本")
+		"install the CRD, or find the type's name and version with kubectl api-resources{flags}",
+		"安装 CRD，或用 kubectl api-resources{flags} 核对类型的名字和版本")
 )
 
 // Package follow prints these when it cannot show every change.

@@ -74,7 +74,8 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 	// (see rbacObjects), so tell the user how to narrow that.
 	if len(rules.selected) > 0 {
 		comment += "\n" + env.Say(text.ManifestClusterBinding,
-			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name)
+			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name,
+			"flags", env.KubectlFlags)
 	}
 	comment += "\n" + env.Say(text.ManifestUndo)
 	comment += "\n" + b.uninstallAdvice(env)
@@ -170,9 +171,9 @@ func (b *manifestBuilder) leaseNames() []string {
 func (b *manifestBuilder) uninstallAdvice(env *cmdutil.Env) string {
 	job := jobLabel + "=" + b.name
 	return env.Say(text.ManifestUninstall) +
-		"\n  kubectl -n " + b.namespace + " delete configmaps,leases -l " + job +
+		"\n  kubectl -n " + b.namespace + " delete configmaps,leases -l " + job + env.KubectlFlags +
 		"\n  kubectl delete roles,rolebindings,clusterroles,clusterrolebindings -A -l " +
-		job + "," + jobNamespaceLabel + "=" + b.namespace
+		job + "," + jobNamespaceLabel + "=" + b.namespace + env.KubectlFlags
 }
 
 // accessAdvice returns lines that tell the user how to reach the metrics and
@@ -190,7 +191,7 @@ func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
 
 	// "hark run" writes the variable POD_NAME into the Lease, followed by an
 	// underscore and a suffix. So cut leaves the name of the leader's pod.
-	kubectl := "kubectl -n " + b.namespace
+	kubectl := "kubectl -n " + b.namespace + env.KubectlFlags
 	leader := kubectl + " get lease " + b.name +
 		" -o jsonpath='{.spec.holderIdentity}' | cut -d_ -f1"
 	forward := fmt.Sprintf(`%s port-forward "$(%s)" %s`, kubectl, leader, ports)

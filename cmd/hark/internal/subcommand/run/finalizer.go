@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/controller/finalizer"
@@ -107,10 +108,10 @@ func (c *clusterSource) isDenied(
 func (c *clusterSource) deniedError(verb string, target selection.ResolvedTarget) error {
 	scope := " -A"
 	if target.Namespace != "" {
-		scope = " -n " + target.Namespace
+		scope = " -n " + console.Quote(target.Namespace)
 	}
-	permission := verb + " " + path.Join(target.Kind.String(), target.Name) + scope
+	permission := verb + " " + console.Quote(path.Join(target.Kind.String(), target.Name)) + scope
 
 	message := c.env.Say(text.FinalizerForbidden, "right", permission)
-	return cmdutil.NewFailure(message, "kubectl auth can-i "+permission, nil)
+	return cmdutil.NewFailure(message, "kubectl auth can-i "+permission+c.env.KubectlFlags, nil)
 }

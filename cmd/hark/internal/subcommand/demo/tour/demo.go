@@ -289,6 +289,8 @@ func (p *player) printChanges(
 		Ready:      func() { close(ready) },
 		Dash:       p.options.Dash,
 		AllowStale: true, // as in "hark watch", no reconcile reads this cache
+
+		KubectlFlags: " --kubeconfig " + console.QuotePath(p.options.Kubeconfig),
 		Printed: func(e informer.Event) {
 			if object := e.Object(); object != nil {
 				p.printed.advance(kind.GVR, object.Version().Number())

@@ -1,0 +1,117 @@
+package connect
+
+import (
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/gocampus/hark/cmd/hark/internal/console"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// repeatedFlags lists the flags that decide which server is asked, and by whom.
+// --proxy-url is missing, because kubectl 1.34 rejects it.
+var repeatedFlags = []string{
+	clientcmd.RecommendedConfigPathFlag,
+	clientcmd.FlagContext,
+	clientcmd.FlagClusterName,
+	clientcmd.FlagAuthInfoName,
+
+	clientcmd.FlagAPIServer,
+	clientcmd.FlagTLSServerName,
+	clientcmd.FlagCAFile,
+	clientcmd.FlagInsecure,
+
+	clientcmd.FlagCertFile,
+	clientcmd.FlagKeyFile,
+	clientcmd.FlagBearerToken,
+
+	clientcmd.FlagImpersonate,
+	clientcmd.FlagImpersonateUID,
+	clientcmd.FlagImpersonateGroup,
+}
+
+// KubectlFlags returns the flags that make kubectl connect as hark does, each
+// with a leading space and quoted for a shell. It must be called before
+// CopyPipedFiles, which changes flags to name temporary files.
+//
+// A value that cannot be repeated becomes a placeholder, as in "--token TOKEN".
+// If the flag were left out instead, kubectl would answer for another user or
+// cluster, and nobody would notice.
+func KubectlFlags(flags *pflag.FlagSet) string {
+	var line strings.Builder
+	for _, name := range repeatedFlags {
+		line.WriteString(formatFlag(flags, name))
+	}
+	return line.String()
+}
+
+// KubeconfigFlag is like KubectlFlags, but returns only --kubeconfig.
+func KubeconfigFlag(flags *pflag.FlagSet) string {
+	return formatFlag(flags, clientcmd.RecommendedConfigPathFlag)
+}
+
+// formatFlag returns a flag with its values, or "" if the user has not set it.
+func formatFlag(flags *pflag.FlagSet, name string) string {
+	flag := flags.Lookup(name)
+	if flag == nil || flag.Value.String() == flag.DefValue {
+		return ""
+	}
+	if flag.Value.Type() == "bool" {
+		return " --" + name + "=" + flag.Value.String()
+	}
+
+	values := []string{flag.Value.String()}
+	if list, ok := flag.Value.(pflag.SliceValue); ok {
+		values = list.GetSlice()
+	}
+
+	var line strings.Builder
+	for _, value := range values {
+		line.WriteString(" --" + name + " " + formatFlagValue(name, value))
+	}
+	return text.Printable(line.String())
+}
+
+// formatFlagValue returns the value of a flag as a word of a shell command,
+// without any credential.
+func formatFlagValue(name, value string) string {
+	switch name {
+	case clientcmd.FlagBearerToken:
+		return "TOKEN"
+	case clientcmd.FlagAPIServer:
+		return console.Quote(serverWithoutLogin(value))
+	case clientcmd.RecommendedConfigPathFlag,
+		clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile:
+		if isPipeOrStdin(value) {
+			return "PATH"
+		}
+		return console.QuotePath(value)
+	}
+	return console.Quote(value)
+}
+
+// serverWithoutLogin removes "user:password@" from an address. It returns a
+// placeholder if the rest may still hold a credential, for example because the
+// address has a query, or is not a valid URL.
+func serverWithoutLogin(address string) string {
+	if u, err := url.Parse(address); err == nil && u.User != nil {
+		u.User = nil
+		address = u.String()
+	}
+	if strings.ContainsAny(address, "@?#") {
+		return "URL"
+	}
+	return address
+}
+
+// isPipeOrStdin reports whether path names input that only this process gets,
+// as in --kubeconfig <(cmd).
+func isPipeOrStdin(path string) bool {
+	info, err := os.Stat(path)
+	isPipe := err == nil && info.Mode()&os.ModeNamedPipe != 0
+	return isPipe || path == "/dev/stdin"
+}
