@@ -99,11 +99,14 @@ type Env struct {
 
 	// These fields change while the command runs.
 
+	// CredentialPlugin is the command of the kubeconfig's credential plugin, or
+	// "". connect.Flags.Client sets it, before any request is sent.
+	CredentialPlugin string
 	// TempDir is a directory from process.TempDir, which root.Main removes when
 	// the command ends. It is "" until WritePrivate or the command creates it.
 	TempDir string
-	// loggedWaits is the set of lines that SayIfSlow has printed.
-	loggedWaits sync.Map
+	// loggedOnce is the set of texts that LogOnce has printed.
+	loggedOnce sync.Map
 	// stderrMu keeps concurrent writes to Err from interleaving.
 	stderrMu sync.Mutex
 	stderr   timeoutWriter // writes to Err

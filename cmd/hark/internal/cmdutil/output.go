@@ -52,13 +52,26 @@ func (env *Env) Log(lines string) {
 	env.WriteStderr([]byte(text.PrintableLines(lines) + "\n"))
 }
 
+// LogOnce is like Log, but does nothing if it has logged the same lines before.
+func (env *Env) LogOnce(lines string) {
+	_, isRepeated := env.loggedOnce.LoadOrStore(lines, struct{}{})
+	if !isRepeated {
+		env.Log(lines)
+	}
+}
+
 // LogMessage logs a message in the user's language; see Say and Log.
 func (env *Env) LogMessage(m text.Message, pairs ...string) { env.Log(env.Say(m, pairs...)) }
 
 // Warn logs a warning as one line, and below it a hint that says what to do.
 // The pairs fill the placeholders of the hint.
 func (env *Env) Warn(warning string, hint text.Message, pairs ...string) {
-	env.Log(text.Printable(OneLine(warning)) + "\ntry: " + env.Say(hint, pairs...))
+	env.Log(FormatWarning(warning, env.Say(hint, pairs...)))
+}
+
+// FormatWarning returns a warning as one line, and its advice as a second one.
+func FormatWarning(warning, try string) string {
+	return text.Printable(OneLine(warning)) + "\ntry: " + try
 }
 
 // WriteStderr writes a block to standard error in one piece. It ignores errors,

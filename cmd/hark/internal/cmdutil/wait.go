@@ -23,10 +23,7 @@ func (env *Env) SayIfSlow(m text.Message, pairs ...string) (stop func()) {
 	printed := make(chan struct{})
 	timer := time.AfterFunc(env.SlowAfter(), func() {
 		defer close(printed)
-		_, isRepeated := env.loggedWaits.LoadOrStore(line, struct{}{})
-		if !isRepeated {
-			env.Log(line)
-		}
+		env.LogOnce(line)
 	})
 
 	return sync.OnceFunc(func() {

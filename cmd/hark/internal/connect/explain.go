@@ -122,7 +122,11 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 	}
 
 	opErr, _ := errors.AsType[*net.OpError](cause)
+	pluginHint := env.PluginHint(cause.Error())
 	switch {
+	case pluginHint != "":
+		f.Message = "Unable to connect to the server: " + cause.Error()
+		f.Try = pluginHint
 	case opErr != nil && opErr.Op == "proxyconnect":
 		f.Message = "Unable to connect to the proxy: " + opErr.Err.Error()
 		f.Try = env.Say(text.TryProxy)

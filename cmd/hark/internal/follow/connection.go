@@ -21,7 +21,8 @@ type connectionReporter struct {
 	kind         kube.Kind
 	namespace    string // "" for all namespaces
 	lang         text.Lang
-	kubectlFlags string // from Options
+	kubectlFlags string                      // from Options
+	pluginHint   func(failure string) string // from Options; may be nil
 	// isPerNamespace is true if the informer has a separate watch for each of its
 	// namespaces. Notices then name the namespace.
 	isPerNamespace bool
@@ -54,7 +55,7 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 		return nil
 	}
 
-	why := reasonOf(status.Reason, r.lang)
+	why := r.reason(status.Reason)
 	if r.reported[why.category] {
 		return nil
 	}
@@ -67,6 +68,22 @@ func (r *connectionReporter) update(status reflector.Status) []string {
 	return []string{line, r.lang.Say(text.HintLine, "command", r.hint(status.Reason, why))}
 }
 
+// reason is like reasonOf, but also recognizes a failure of the credential plugin.
+func (r *connectionReporter) reason(err *watcherr.Error) failureReason {
+	isAnswered := err.Code != 0
+	if r.pluginHint == nil || isAnswered {
+		return reasonOf(err, r.lang)
+	}
+	hint := r.pluginHint(err.Error())
+	if hint == "" {
+		return reasonOf(err, r.lang)
+	}
+
+	// client-go's text for a missing plugin has several lines.
+	message := strings.Join(strings.Fields(err.Error()), " ")
+	return failureReason{message: message, category: "plugin", pluginHint: hint}
+}
+
 // isBuiltInEvent reports whether kind is the Event of Kubernetes, and not a
 // custom kind of that name.
 func isBuiltInEvent(kind kube.Kind) bool {
@@ -77,6 +94,8 @@ func isBuiltInEvent(kind kube.Kind) bool {
 // hint returns advice about a failure.
 func (r *connectionReporter) hint(err *watcherr.Error, why failureReason) string {
 	switch {
+	case why.pluginHint != "":
+		return why.pluginHint
 	case err.Type == watcherr.Forbidden:
 		return r.permissionCheckCommand(err)
 	case err.Type == watcherr.Unauthorized:

@@ -83,6 +83,9 @@ type Options struct {
 	// KubectlFlags is appended to the kubectl commands that notices advise; see
 	// cmdutil.Env.
 	KubectlFlags string
+	// PluginHint returns advice for the text of an error if the credential plugin
+	// has failed, and otherwise "". It may be nil.
+	PluginHint func(failure string) string
 	// SlowAfter is how long a first list may take before the wait is reported to
 	// Say; 0 means that it is never reported.
 	SlowAfter time.Duration

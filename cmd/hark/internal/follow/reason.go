@@ -20,6 +20,8 @@ type failureReason struct {
 	category string
 	// unreachable is true if the server does not answer at all.
 	unreachable bool
+	// pluginHint is the advice if the credential plugin has failed, or else "".
+	pluginHint string
 }
 
 // reasonOf returns the reason for an error. Common network errors are described

@@ -38,6 +38,7 @@ func (s *stream) handleStatus(reflector.Status) {
 				isPerNamespace: w.Namespace != "",
 				lang:           s.follower.options.Lang,
 				kubectlFlags:   s.follower.options.KubectlFlags,
+				pluginHint:     s.follower.options.PluginHint,
 			}
 		}
 		reporters[w.Namespace] = reporter

@@ -132,12 +132,13 @@ func (r *reporter) printProblem(what string, err error) {
 	switch what {
 	case engine.FinalizerFailed:
 		warning := r.env.Say(text.FinalizerFailed, "reason", err.Error())
-		r.env.Warn(warning, text.TryFinalizerPermissions)
+		r.env.WarnOfRequest(warning, text.TryFinalizerPermissions)
 	case controller.RequestsFail:
-		r.env.Warn(r.env.Say(text.RequestsKeepFailing, "reason", err.Error()), text.TryServerHealth)
+		warning := r.env.Say(text.RequestsKeepFailing, "reason", err.Error())
+		r.env.WarnOfRequest(warning, text.TryServerHealth)
 	case engine.LookupFailed:
 		warning := r.env.Say(text.DeletionUnknown, "reason", err.Error())
-		r.env.Warn(warning, text.TryGetObject, "flags", r.env.KubectlFlags)
+		r.env.WarnOfRequest(warning, text.TryGetObject, "flags", r.env.KubectlFlags)
 	default:
 		r.env.Log(text.Printable(cmdutil.OneLine(line)))
 	}

@@ -133,6 +133,7 @@ func (c *Cluster) FollowOptions() follow.Options {
 		Lang:         c.env.Lang,
 		Say:          c.env.Log,
 		KubectlFlags: c.env.KubectlFlags,
+		PluginHint:   c.env.PluginHint,
 		SlowAfter:    c.env.SlowAfter(),
 		Reflector:    c.env.Hooks.Reflector,
 		Ready:        c.env.Hooks.Ready,

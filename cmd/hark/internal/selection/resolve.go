@@ -61,16 +61,36 @@ func (c *Cluster) AwaitTargets(ctx context.Context, policy ServerPolicy) ([]Reso
 		return found, err
 	}
 
-	c.env.Log(text.Printable(cmdutil.OneLine(connect.Explain(c.env, err).Message)))
+	if c.isPluginFailure(err) {
+		c.warnIfPluginFailed(err)
+	} else {
+		c.env.Log(text.Printable(cmdutil.OneLine(connect.Explain(c.env, err).Message)))
+	}
 	c.env.LogMessage(text.WaitingForServer)
 	ctxErr := c.poll(ctx, func() bool {
 		found, err = c.resolveAndCheck(ctx)
+		c.warnIfPluginFailed(err)
 		return !connect.IsUnreachable(err)
 	})
 	if ctxErr != nil {
 		return nil, ctxErr
 	}
 	return found, err
+}
+
+// isPluginFailure reports whether err is a failure of the credential plugin.
+func (c *Cluster) isPluginFailure(err error) bool {
+	return err != nil && c.env.PluginHint(err.Error()) != ""
+}
+
+// warnIfPluginFailed prints a failure of the credential plugin once, with its
+// advice. A wait may pass over other errors in silence, but this one lasts until
+// the user does something.
+func (c *Cluster) warnIfPluginFailed(err error) {
+	if c.isPluginFailure(err) {
+		failure := connect.Explain(c.env, err)
+		c.env.LogOnce(cmdutil.FormatWarning(failure.Message, failure.Try))
+	}
 }
 
 // shouldWaitForServer reports whether to wait for an unreachable server.
@@ -273,6 +293,7 @@ func (c *Cluster) awaitKind(
 	err := c.poll(ctx, func() bool {
 		var err error
 		kind, err = c.resolveKind(ctx, r.Target.Kind)
+		c.warnIfPluginFailed(err)
 		return err == nil && c.canFollow(kind)
 	})
 	if err == nil {
@@ -297,7 +318,11 @@ func (c *Cluster) checkNamespace(ctx context.Context, namespace string) error {
 	}
 
 	c.env.LogMessage(text.WaitingForNamespace, "namespace", namespace)
-	err = c.poll(ctx, func() bool { return c.getNamespace(ctx, namespace) == nil })
+	err = c.poll(ctx, func() bool {
+		err := c.getNamespace(ctx, namespace)
+		c.warnIfPluginFailed(err)
+		return err == nil
+	})
 	if err == nil {
 		c.env.LogMessage(text.NamespaceAppeared, "namespace", namespace)
 	}

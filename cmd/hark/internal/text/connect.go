@@ -73,6 +73,16 @@ var (
 		"kubectl auth whoami{flags}，然后重新登录或更新令牌")
 )
 
+// Hints for a credential plugin that has failed. {plugin} is its command.
+var (
+	TryPluginLogin = message(
+		"log in again: the credential plugin {plugin} has supplied no credentials",
+		"重新登录：凭据插件 {plugin} 没能取得凭据")
+	TryInstallPlugin = message(
+		"install the credential plugin {plugin}, or correct its command in the kubeconfig",
+		"安装凭据插件 {plugin}，或者改正 kubeconfig 里该插件的 command")
+)
+
 // ConfigPlaces translates the places in which hark looked for a kubeconfig. Each
 // English text is searched for in kube.NoConfigError.Looked and replaced, so it
 // must match the words of package kube exactly.

@@ -176,7 +176,7 @@ func (c *clusterSource) leaseLine(identity string, l membership.LeaseStatus) str
 func (c *clusterSource) printLeadership(line string, status membership.Status) {
 	for _, l := range status.Leases {
 		if l.Reason != "" {
-			c.env.Warn(line, leaseHint(l))
+			c.env.WarnOfRequest(line, leaseHint(l))
 			return
 		}
 	}
