@@ -83,7 +83,7 @@ func formatFlagValue(name, value string) string {
 	case clientcmd.FlagBearerToken:
 		return "TOKEN"
 	case clientcmd.FlagAPIServer:
-		return console.Quote(serverWithoutLogin(value))
+		return console.Quote(serverWithoutCredentials(value))
 	case clientcmd.RecommendedConfigPathFlag,
 		clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile:
 		if isPipeOrStdin(value) {
@@ -94,18 +94,27 @@ func formatFlagValue(name, value string) string {
 	return console.Quote(value)
 }
 
-// serverWithoutLogin removes "user:password@" from an address. It returns a
-// placeholder if the rest may still hold a credential, for example because the
-// address has a query, or is not a valid URL.
-func serverWithoutLogin(address string) string {
-	if u, err := url.Parse(address); err == nil && u.User != nil {
-		u.User = nil
-		address = u.String()
+// serverWithoutCredentials puts placeholders in place of "user:password@" in an
+// address. The whole address becomes a placeholder if it may hold a credential
+// elsewhere, for example because it has a query, or is not a valid URL.
+func serverWithoutCredentials(address string) string {
+	if !strings.ContainsAny(address, "@?#") {
+		return address
 	}
-	if strings.ContainsAny(address, "@?#") {
+
+	u, err := url.Parse(address)
+	if err != nil || u.User == nil {
 		return "URL"
 	}
-	return address
+	u.User = nil
+	if strings.ContainsAny(u.String(), "@?#") {
+		return "URL"
+	}
+
+	// A login takes the place of the kubeconfig's token, so kubectl would be
+	// another user without one.
+	u.User = url.UserPassword("USER", "PASSWORD")
+	return u.String()
 }
 
 // isPipeOrStdin reports whether path names input that only this process gets,

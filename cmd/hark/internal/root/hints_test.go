@@ -57,7 +57,7 @@ func TestHints_quoteValuesAndLeaveOutCredentials(t *testing.T) {
 	}{
 		{[]string{"--request-timeout", "5s", "--as", ""}, server},
 		{[]string{"--token", "hunter2"}, server + " --token TOKEN"},
-		{[]string{"-s", "https://ann:hunter2@" + address}, server},
+		{[]string{"-s", "https://ann:hunter2@" + address}, " --server https://USER:PASSWORD@" + address},
 		{[]string{"-s", "https://" + address + "/?token=hunter2"}, " --server URL"},
 		{[]string{"--insecure-skip-tls-verify"}, server + " --insecure-skip-tls-verify=true"},
 		{
