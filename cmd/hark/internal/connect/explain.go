@@ -134,7 +134,8 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 		f.Message = fmt.Sprintf(
 			"The connection to the server %s was refused - did you specify the right host or port?",
 			hostOf(e.Host))
-		f.Try = env.Say(text.TryClusterInfoOrDemo, "flags", env.KubectlFlags, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryClusterInfoOrDemo,
+			"flags", env.KubectlFlags, "demo", env.ProgramName)
 	case isCertificateError(cause):
 		f.Message = "Unable to connect to the server: " + cause.Error()
 		f.Try = env.Say(text.TryCertificate)
@@ -144,7 +145,8 @@ func explainConnectionError(env *cmdutil.Env, f *cmdutil.Failure, e *ServerError
 			why = env.Say(text.NoAnswerInTime, "time", e.limit.String())
 		}
 		f.Message = fmt.Sprintf("Unable to connect to the server: %s: %s", hostOf(e.Host), why)
-		f.Try = env.Say(text.TryClusterInfoOrDemo, "flags", env.KubectlFlags, "demo", env.ProgramName)
+		f.Try = env.Say(text.TryClusterInfoOrDemo,
+			"flags", env.KubectlFlags, "demo", env.ProgramName)
 	}
 }
 

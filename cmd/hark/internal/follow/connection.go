@@ -154,7 +154,8 @@ func (r *connectionReporter) permissionCheckCommand(reason *watcherr.Error) stri
 		verb = "watch"
 	}
 	return r.lang.Say(text.TryCanI,
-		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags(), "flags", r.kubectlFlags)
+		"verb", verb, "resource", r.kind.String(), "scope", r.namespaceFlags(),
+		"flags", r.kubectlFlags)
 }
 
 // isAboutWatch reports whether the server has refused the verb watch rather
