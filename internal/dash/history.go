@@ -2,6 +2,7 @@ package dash
 
 import (
 	"container/list"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -79,9 +80,9 @@ type finishedRun struct {
 	// rawError is the truncated text of the error. It may contain the values of
 	// Secrets, so show errorText instead.
 	rawError string
-	// redactedError returns the text without the values of Secrets. It is nil if
-	// the text needs no search for them.
-	redactedError func() string
+	// redactedError is the text without the values of Secrets. It is nil if the
+	// text needs no search for them.
+	redactedError fmt.Stringer
 }
 
 // newFinishedRun converts a reconcile, except for its causes.
@@ -102,15 +103,11 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 	}
 
 	// Asking a redact.Error for its text starts the search for Secrets, which
-	// would delay the worker that calls this function. So keep a function, which
-	// errorText calls on demand. It must not refer to the error, which may be of any
-	// size.
+	// would delay the worker that calls this function. So keep its message, which
+	// errorText searches on demand. The error itself may be of any size.
 	//nolint:errorlint // an error that wraps it has a text of its own
 	if redacted, ok := ended.Err.(*redact.Error); ok {
-		run.redactedError = redacted.Text
-		if redacted.Detach != nil {
-			run.redactedError = redacted.Detach()
-		}
+		run.redactedError = redacted.Message()
 		run.rawError = truncate(redacted.Cause.Error())
 	} else if run.failed {
 		run.rawError = truncate(ended.Err.Error())
@@ -125,7 +122,7 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 // text for Secrets, so workers must neither call it nor wait for it.
 func (r *finishedRun) errorText() string {
 	if r.redactedError != nil {
-		return truncate(r.redactedError())
+		return truncate(r.redactedError.String())
 	}
 	return r.rawError
 }

@@ -89,18 +89,23 @@ func TestDashboard_ignoresSkippedRuns(t *testing.T) {
 	}
 }
 
+// countedMessage counts how often it is searched for Secrets.
+type countedMessage struct{ searches int }
+
+func (m *countedMessage) String() string {
+	m.searches++
+	return "hidden"
+}
+
 func TestDashboard_searchesAnErrorForSecretsOnlyToShowIt(t *testing.T) {
 	d := New(Options{})
-	searches := 0
+	var message countedMessage
 	d.Attach(&many{}).Ended(t.Context(), reconcileOf("a", workqueue.Retried, &redact.Error{
-		Cause: errors.New("swordfish"),
-		Text: func() string {
-			searches++
-			return "hidden"
-		},
+		Cause:   errors.New("swordfish"),
+		Message: func() fmt.Stringer { return &message },
 	}))
 
-	if searches > 0 {
+	if message.searches > 0 {
 		t.Error("the worker has searched the error")
 	}
 	if shown := d.stateDocument().Runs[0].Error; shown != "hidden" {

@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"sync"
 
@@ -82,33 +83,55 @@ func (s *Secrets) Hide(err error) error {
 		return err
 	}
 
-	// The text is computed later and without the lock, so it needs its own map.
+	// The message is made later and without the lock, so it needs its own map.
 	read := maps.Clone(s.read)
-	detach := sync.OnceValue(func() func() string { return redactedTextFunc(err, read) })
-	return &redact.Error{
-		Cause:  err,
-		Text:   func() string { return detach()() },
-		Detach: detach,
-	}
+	message := func() fmt.Stringer { return newErrorMessage(err, read) }
+	return &redact.Error{Cause: err, Message: sync.OnceValue(message)}
 }
 
-// redactedTextFunc returns a function that returns the text of err without the
-// values of some Secrets. read is nil if those are too large. The function does not
-// refer to err, which may be of any size, and searches only at its first call.
-func redactedTextFunc(err error, read map[*wire.Object]*kube.Kind) func() string {
-	text := err.Error()
+// errorMessage is the text of an error, with the Secrets to hide in it. It does
+// not refer to the error, which may be of any size. It is safe for concurrent use.
+type errorMessage struct {
+	searchOnce sync.Once
+
+	// raw and read are the input of the search, which drops them to free their
+	// memory. read is nil from the start if a search would cost too much.
+	raw  string
+	read map[*wire.Object]*kube.Kind
+
+	// shown is the result of withheldText, until a search succeeds.
+	shown string
+}
+
+// newErrorMessage reads the text of err, but does not search it yet. read is nil
+// if the Secrets are too large.
+func newErrorMessage(err error, read map[*wire.Object]*kube.Kind) *errorMessage {
+	raw := err.Error()
 	withheld := withheldText(err)
-	if read == nil || len(text) > maxErrorBytes {
-		return func() string { return withheld }
+	if read == nil || len(raw) > maxErrorBytes {
+		return &errorMessage{shown: withheld}
+	}
+	return &errorMessage{raw: raw, read: read, shown: withheld}
+}
+
+// String returns the text without the values of the Secrets. The first call
+// searches for them.
+func (m *errorMessage) String() string {
+	m.searchOnce.Do(m.search)
+	return m.shown
+}
+
+// search sets m.shown to the redacted text, if the values of the Secrets are known.
+func (m *errorMessage) search() {
+	if m.read == nil {
+		return
+	}
+	if secrets, ok := decodeSecrets(m.read); ok {
+		m.shown = redact.Text(m.raw, secrets...)
 	}
 
-	return sync.OnceValue(func() string {
-		secrets, ok := decodeSecrets(read)
-		if !ok {
-			return withheld
-		}
-		return redact.Text(text, secrets...)
-	})
+	m.raw = ""
+	m.read = nil
 }
 
 // decodeSecrets decodes Secrets for package redact. ok is false if one of them

@@ -2,6 +2,7 @@ package redact
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -99,17 +100,14 @@ func withhold(text string) string {
 type Error struct {
 	// Cause is the original error. Its message is not redacted.
 	Cause error
-	// Text returns the redacted message. It is a function so that the search,
-	// which may take milliseconds, runs only if somebody reads the message.
-	Text func() string
-	// Detach returns a function like Text that does not keep Cause in memory. It
-	// reads the message of Cause, but does not search it yet. Detach may be nil if
-	// Text does not refer to Cause either.
-	Detach func() func() string
+	// Message reads the message of Cause, but does not search it yet. The search
+	// may take milliseconds, so it runs only when somebody calls String on the
+	// result. The result does not keep Cause in memory.
+	Message func() fmt.Stringer
 }
 
 // Error returns the redacted message.
-func (e *Error) Error() string { return e.Text() }
+func (e *Error) Error() string { return e.Message().String() }
 
 // Unwrap returns the original error, for errors.Is and errors.As. Do not print
 // the result, because its message is not redacted.
