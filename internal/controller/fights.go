@@ -69,11 +69,16 @@ type fights struct {
 	// hashes. Their field Since is unset: status fills it in.
 	current ongoing[uint64, telemetry.Fight]
 
-	// examined is the newest change that had to be decoded. The two functions
-	// return hashOfChange and writerOf for it, and do that work at most once.
-	examined       telemetry.Cause
-	examinedHash   func() (hash uint64, fields []string)
-	examinedWriter func() string
+	// lastChange is the newest change that was looked at: see lazyChangeOf.
+	lastChange lazyChange
+}
+
+// lazyChange is a change whose objects are decoded only on demand. Each of its
+// functions does that work at most once.
+type lazyChange struct {
+	cause  telemetry.Cause
+	hash   func() (hash uint64, fields []string) // the result of hashOfChange
+	writer func() string                         // the result of writerOf
 }
 
 // changeHistory is what is known of the changes that a key makes to one object.
@@ -114,43 +119,60 @@ func (f *fights) record(
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state, _ := f.histories.Get(id)
-	isChecked := state.changes >= uncheckedChanges
+	history, _ := f.histories.Get(id)
+
+	// The key's first changes are only counted.
+	if history.changes < uncheckedChanges {
+		if author != workqueue.Other {
+			history.changes++
+			f.histories.Set(id, history)
+		}
+		return Fight{}, false
+	}
 
 	// Another writer's change leaves the count alone. It only tells who the
 	// opponent is.
+	change := f.lazyChangeOf(*cause)
 	if author == workqueue.Other {
-		if isChecked {
-			f.examine(*cause)
-			state.writer = f.examinedWriter()
-			f.histories.Set(id, state)
-		}
+		history.writer = change.writer()
+		f.histories.Set(id, history)
 		return Fight{}, false
 	}
 
-	state.changes++
-	if isChecked {
-		f.examine(*cause)
-		hash, _ := f.examinedHash()
-
-		// The first checked change has no predecessor to differ from.
-		differs := state.changes > uncheckedChanges+1 && hash != state.lastHash
-		state.lastHash = hash
-		if hash == unknownChange || differs {
-			state = changeHistory{}
-			f.current.end(id)
-		}
-	}
-
-	f.histories.Set(id, state)
-	if state.changes < fightThreshold {
+	// A change that is no repeat starts the count again. The first checked change
+	// has no predecessor to differ from.
+	hash, fields := change.hash()
+	differs := history.changes > uncheckedChanges && hash != history.lastHash
+	if hash == unknownChange || differs {
+		f.histories.Set(id, changeHistory{})
+		f.current.end(id)
 		return Fight{}, false
 	}
 
-	_, fields := f.examinedHash()
-	fight = Fight{Change: *cause, Repeats: fightRepeats, Fields: fields, Writer: state.writer}
+	history.changes++
+	history.lastHash = hash
+	f.histories.Set(id, history)
+	if history.changes < fightThreshold {
+		return Fight{}, false
+	}
+
+	fight = Fight{Change: *cause, Repeats: fightRepeats, Fields: fields, Writer: history.writer}
 	f.current.note(id, statusOfFight(k, &fight))
-	return fight, state.changes == fightThreshold
+	return fight, history.changes == fightThreshold
+}
+
+// lazyChangeOf returns the lazyChange for a cause, and remembers it for the next
+// call. An event may concern many keys, and its handler must not decode the
+// objects again for each. The caller holds mu.
+func (f *fights) lazyChangeOf(cause telemetry.Cause) lazyChange {
+	if cause != f.lastChange.cause {
+		f.lastChange = lazyChange{
+			cause:  cause,
+			hash:   sync.OnceValues(func() (uint64, []string) { return hashOfChange(&cause) }),
+			writer: sync.OnceValue(func() string { return writerOf(&cause) }),
+		}
+	}
+	return f.lastChange
 }
 
 // statusOfFight describes a fight for the observers. The result may be kept for
@@ -166,17 +188,6 @@ func statusOfFight(k Key, fight *Fight) telemetry.Fight {
 		status.Field = strings.Clone(shorten.Middle(fight.Fields[0], maxFieldBytes))
 	}
 	return status
-}
-
-// examine makes a change the examined one. An event may concern many keys, and
-// its handler must not decode the objects again for each. The caller holds mu.
-func (f *fights) examine(cause telemetry.Cause) {
-	if cause == f.examined {
-		return
-	}
-	f.examined = cause
-	f.examinedHash = sync.OnceValues(func() (uint64, []string) { return hashOfChange(&cause) })
-	f.examinedWriter = sync.OnceValue(func() string { return writerOf(&cause) })
 }
 
 // status returns the current fights, the oldest first.
