@@ -2,6 +2,7 @@ package telemetry_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/wiretest"
+	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -47,5 +49,32 @@ func TestSecrets_withholdsAnErrorThatIsTooLongToSearch(t *testing.T) {
 	allocated := heaptest.Allocated(func() { got = secrets.Hide(crafted).Error() })
 	if got != redact.Withheld || allocated > len(crafted.Error()) {
 		t.Errorf("%d bytes are allocated for %.100q; want it withheld without a search", allocated, got)
+	}
+}
+
+func TestSecrets_stillNameAPanicWhoseTextIsWithheld(t *testing.T) {
+	const small = `{"metadata":{"name":"a"},"data":{"password":"aHVudGVyMg=="}}`
+	large := strings.Replace(small, "aHVudGVyMg==", strings.Repeat("AAAA", 20_000), 1)
+	undecodable := strings.Replace(small, `"data"`, `"extra":1e999,"data"`, 1)
+
+	for name, test := range map[string]struct{ secret, panicValue string }{
+		"long error":         {small, strings.Repeat("hunter2 ", 3000)},
+		"large Secret":       {large, "hunter2"},
+		"undecodable Secret": {undecodable, "hunter2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			secret, err := wire.NewObject(wire.JSON, []byte(test.secret))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var secrets telemetry.Secrets
+			secrets.Add(&kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}, secret)
+
+			failure := fmt.Errorf("cleanup: %w", &workqueue.PanicError{Value: test.panicValue})
+			want := "workqueue: the run panicked: " + redact.Withheld
+			if got := secrets.Hide(failure).Error(); got != want {
+				t.Errorf("got %.100q; want %q", got, want)
+			}
+		})
 	}
 }
