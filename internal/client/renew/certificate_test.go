@@ -157,6 +157,23 @@ func TestCredentials_renewTheOriginalUser(t *testing.T) {
 	}
 }
 
+// troubleshooting.md tells users which of these need a restart.
+func TestCredentials_renewTheCAUnlessAPluginSuppliesTokens(t *testing.T) {
+	for name, logIn := range allLogins {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			old := c.config(logIn, "new")
+			old.CAData, _ = certificateOf(t, "old authority")
+
+			got := c.write(must.Get(rest.HTTPClientFor(c.renewing(old, logIn))))
+			isRenewed := got == "accepted"
+			if want := name != "token plugin"; isRenewed != want {
+				t.Errorf("the write got %q; want a renewal: %v", got, want)
+			}
+		})
+	}
+}
+
 func TestCredentials_renewAfterTheOldFilesAreGone(t *testing.T) {
 	c := newCluster(t)
 	old := c.config(withFiles, "old")
@@ -203,6 +220,47 @@ func TestCredentials_renewACopyThatHasLoadedTheOldFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := c.write(must.Get(rest.HTTPClientFor(config))); got != "accepted" {
+				t.Errorf("the write got %q", got)
+			}
+		})
+	}
+}
+
+func TestCredentials_renewACopyThatHasLoadedFilesWhichAreThenOverwritten(t *testing.T) {
+	c := newCluster(t)
+	config := c.renewing(c.config(withFiles, "old"), withCertificate)
+
+	// The copy keeps the old certificate, while the files get another valid one.
+	certificate, key := certificateOf(t, "new")
+	if err := errors.Join(
+		rest.LoadTLSFiles(config),
+		os.WriteFile(config.CertFile, certificate, 0o600),
+		os.WriteFile(config.KeyFile, key, 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := c.write(must.Get(rest.HTTPClientFor(config))); got != "accepted" {
+		t.Errorf("the write got %q", got)
+	}
+}
+
+// A user whose certificate cannot be loaded is not the same as an anonymous one.
+func TestCredentials_withUnusableFilesAreNotLentToAnAnonymousCopy(t *testing.T) {
+	for name, damage := range map[string]func(path string) error{
+		"empty key":   func(path string) error { return os.Truncate(path, 0) },
+		"missing key": os.Remove,
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			original := c.config(withFiles, "old")
+			if err := damage(original.KeyFile); err != nil {
+				t.Fatal(err)
+			}
+
+			config := c.config(anonymous, "")
+			config.WrapTransport = c.renewing(original, withCertificate).WrapTransport
+			if got := c.write(must.Get(rest.HTTPClientFor(config))); got != "refused" {
 				t.Errorf("the write got %q", got)
 			}
 		})
