@@ -43,7 +43,9 @@ func (e *NoConfigError) Unwrap() error { return e.Err }
 
 // LoadConfig returns the configuration of a cluster and its default namespace.
 // It does not contact the server. When the server answers 401 Unauthorized,
-// clients read the configuration again, for renewed credentials.
+// clients read the configuration again, for renewed credentials. Clients whose
+// tokens come from an exec plugin or an OIDC auth provider never do that, so they
+// need a restart if the kubeconfig gets a new CA or user.
 //
 // The configuration has no client-side rate limit, as in controller-runtime.
 // Set its QPS and Burst for one; client-go's default is 5 requests a second.

@@ -31,7 +31,9 @@ const minLoadInterval = time.Second
 // from then on, and the failed request is repeated once, unless it has a body
 // that Request.GetBody cannot supply again. Requests whose Authorization header
 // comes neither from config nor from its token file are left alone, and so are
-// the WebSockets that client-go opens for exec and port forwarding.
+// the WebSockets that client-go opens for exec and port forwarding. So nothing is
+// renewed, not even the CA, if a credential plugin or an auth provider supplies
+// the tokens.
 //
 // A copy of config inherits the renewal, even if it has another user's client
 // certificate. So unless a transport is known to present the certificate of
