@@ -16,14 +16,15 @@ var (
 	// credentialWords suggest a credential anywhere in a name.
 	credentialWords = []string{
 		"auth", "bearer", "connectionstring", "connstr", "cookie", "cred", "dsn", "hmac", "jwt",
-		"key", "pass", "psk", "pwd", "salt", "secret", "sessionid", "signature", "token",
+		"key", "login", "mnemonic", "pass", "private", "psk", "pwd", "pwhash", "salt", "secret",
+		"sessionid", "signature", "token",
 	}
 	// credentialSuffixes count only at the end of a name, because they also occur
 	// in names such as mapping, backupWindow and snapshotProgress.
 	credentialSuffixes = []string{"otp", "pin", "pw", "session"}
 
 	// harmlessWords removes common words that merely contain a credential word.
-	harmlessWords = strings.NewReplacer("secretname", " ", "passed", " ", "passing", " ")
+	harmlessWords = strings.NewReplacer("secretname", " ", "passed", " ", "passing", " ", "privateip", " ")
 	separators    = strings.NewReplacer("_", "", "-", "", ".", "")
 )
 
@@ -61,6 +62,15 @@ func mayContainCredential(value string) bool {
 	}
 
 	return strings.Contains(strings.ToLower(value), "bearer ")
+}
+
+// leadingReason matches several words in CamelCase, and the colon after them.
+var leadingReason = regexp.MustCompile(`^([A-Z][a-z]+){2,}: `)
+
+// phaseMayContainCredential is mayContainCredential for a phase or state, in which
+// "WaitingForSecret: db" only looks like a setting.
+func phaseMayContainCredential(phase string) bool {
+	return mayContainCredential(leadingReason.ReplaceAllString(phase, ""))
 }
 
 // urlLogin matches "://user:password@", and captures what precedes the password.

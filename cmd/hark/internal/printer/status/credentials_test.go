@@ -16,7 +16,7 @@ func TestOf_hidesFieldsWhoseNamesSuggestACredential(t *testing.T) {
 		passwords adminPw PIN totp psk secretAccessKey clientSecrets tokenValue apiKey API_KEY
 		apikeys privateKeyPem auth basicAuthUser authorization bearer cookie jwt session_id
 		dsn sentryDSN connectionString CONNECTION_STRING conn-str rootPasswordInitial
-		secretNameAndToken passedPassword`
+		secretNameAndToken passedPassword pwHash privateCert login mnemonic`
 
 	for name := range strings.FieldsSeq(names) {
 		for _, value := range []any{"hunter2", int64(1234)} {
@@ -42,7 +42,6 @@ func TestOf_hidesValuesThatContainACredential(t *testing.T) {
 		"sqlserver://db;PWD=a;x=1",
 		"host=db pw=a user=ann",
 		`{"token":"a"}`,
-		"password: a",
 		"Bearer abc",
 		"postgres://ann:" + strings.Repeat("x", 100) + "@db",
 	} {
@@ -56,6 +55,19 @@ func TestOf_hidesValuesThatContainACredential(t *testing.T) {
 			if got := widgetStatus(status); got != "zone=a" {
 				t.Errorf("%v is shown as %q; want only the zone", status, got)
 			}
+		}
+	}
+}
+
+func TestOf_tellsASettingFromAReason(t *testing.T) {
+	for value, isShown := range map[string]bool{
+		"password: a":          false,
+		"use this api_key: a":  false,
+		"WaitingForSecret: db": true,
+		"AuthFailed: retry":    true,
+	} {
+		if got := widgetStatus(map[string]any{"phase": value}); strings.Contains(got, value) != isShown {
+			t.Errorf("the phase %q is shown as %q", value, got)
 		}
 	}
 }

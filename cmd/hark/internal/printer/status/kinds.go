@@ -209,7 +209,7 @@ func genericStatus(o map[string]any) string {
 
 	for _, name := range [...]string{"phase", "state"} {
 		value := textAt(o, "status", name)
-		if value != "" && !mayContainCredential(value) {
+		if value != "" && !phaseMayContainCredential(value) {
 			return formatKeyValue(name, value)
 		}
 	}
