@@ -56,8 +56,9 @@ func OwnsObject(example runtime.Object) Watch {
 // a List. An update does so only if all filters return true: see Options.Filter.
 //
 // Hark remembers the reads of the last successful reconcile, and of all that
-// have failed since then. Only if the reads that just the earlier failures have
-// made exceed about 1 MiB, or 4,000 Gets, does it drop those and log a warning. See
+// have failed since then. There is one limit: if the reads that only earlier
+// failures have made exceed about 1 MiB (4,000 Gets), Hark drops those, and says
+// so in the log. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md.
 func Reads[T any](filters ...func(old, new *T) bool) Watch {
 	w := watchOfType(filters)
