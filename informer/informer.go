@@ -296,14 +296,9 @@ func (i *Informer[T]) decodeMatching(
 ) ([]*T, error) {
 	// Labels can be read without decoding, so filter first.
 	var matching []*wire.Object
-	var reader wire.LabelReader
-	matches := func(raw *wire.Object) bool {
-		reader.Reset(raw.Labels())
-		return selector.Matches(&reader)
-	}
 	selectsAll := selector == nil || selector.Empty()
 	for raw := range candidates {
-		if selectsAll || matches(raw) {
+		if selectsAll || selector.Matches(raw.Labels()) {
 			matching = append(matching, raw)
 		}
 	}

@@ -181,9 +181,8 @@ func (t *trackedInformer) fetch(
 	// The server may send newer objects, whose labels no longer match.
 	q := t.queryOf(o)
 	whole, err := t.reads.Complete(ctx, record, names, q)
-	matcher := q.NewMatcher()
 	whole = slices.DeleteFunc(whole, func(object *wire.Object) bool {
-		return !matcher.MatchesMetadata(object)
+		return !q.MatchesMetadata(object)
 	})
 	return whole, err
 }

@@ -290,5 +290,5 @@ func (t *trackedInformer) ListsNothing(q *reads.Query) bool {
 	}
 
 	found, err := t.informer.Select(terms, nil, dropin.NoLimit)
-	return err == nil && !slices.ContainsFunc(found, q.NewMatcher().MatchesMetadata)
+	return err == nil && !slices.ContainsFunc(found, q.MatchesMetadata)
 }

@@ -50,7 +50,6 @@ func (i *SharedIndexInformer) Get(k watch.Key) *wire.Object {
 type Selector struct {
 	selector labels.Selector
 	query    selectors.Query
-	reader   wire.LabelReader
 }
 
 // NewSelector prepares a selector, which may be nil, for one list.
@@ -59,12 +58,6 @@ func NewSelector(selector labels.Selector) *Selector {
 		return nil
 	}
 	return &Selector{selector: selector, query: selectors.Query{Selectors: []labels.Selector{selector}}}
-}
-
-// matches reports whether an object has the labels that s requires.
-func (s *Selector) matches(object *wire.Object) bool {
-	s.reader.Reset(object.Labels())
-	return s.selector.Matches(&s.reader)
 }
 
 // Select returns up to limit objects that match all terms and a selector, in no
@@ -101,7 +94,7 @@ func (i *SharedIndexInformer) Select(
 		if limit > 0 && len(found) == limit {
 			break
 		}
-		if s.matches(object) {
+		if s.selector.Matches(object.Labels()) {
 			found = append(found, object)
 		}
 	}

@@ -277,8 +277,9 @@ func (s subscriber) expectUnknownResult(w *writes.Write, before *wire.Object) {
 
 // hasLabels reports whether an object has all the wanted labels and values.
 func hasLabels(o *wire.Object, wanted map[string]string) bool {
+	actual := o.Labels()
 	for name, want := range wanted {
-		if value, ok := o.Label(name); !ok || value != want {
+		if value, ok := actual.Lookup(name); !ok || value != want {
 			return false
 		}
 	}

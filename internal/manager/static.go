@@ -171,9 +171,8 @@ func (k *staticKind) Get(_ context.Context, _ cached.Reader, key watch.Key) (*wi
 func (k *staticKind) List(
 	_ context.Context, _ cached.Reader, q *reads.Query,
 ) (found []*wire.Object, failure error) {
-	matcher := q.NewMatcher()
 	for _, object := range k.objects {
-		matches, err := matcher.Matches(object)
+		matches, err := q.Matches(object)
 		failure = cmp.Or(failure, err)
 		if matches {
 			found = append(found, object)

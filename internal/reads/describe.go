@@ -137,14 +137,13 @@ func (s factoryStores) Lacks(name watch.Key) (isAbsent bool) {
 // ListsNothing reports whether all informers have synced the query's namespace,
 // and none has an object that matches.
 func (s factoryStores) ListsNothing(q *Query) bool {
-	matcher := q.NewMatcher()
 	for _, i := range s {
 		ofNamespace := informer.Read{Key: watch.Key{Namespace: q.Namespace}}
 		if errors.Is(i.Informer.Check(ofNamespace), watch.ErrNotSynced) {
 			return false
 		}
 		for object := range q.Candidates(i) {
-			matches, err := matcher.Matches(object)
+			matches, err := q.Matches(object)
 			if err != nil {
 				return false // an index function has failed, so the object may match
 			}

@@ -111,7 +111,7 @@ func countListed(i *Source, q *Query) (count int) {
 	if q.Namespace != "" {
 		candidates = i.Store().Indexed(informer.NamespaceIndex, q.Namespace)
 	}
-	byLabels := (&Query{Selectors: q.Selectors}).NewMatcher()
+	byLabels := Query{Selectors: q.Selectors}
 	for object := range candidates {
 		if byLabels.MatchesMetadata(object) {
 			count++

@@ -16,10 +16,6 @@ type properties struct {
 	owner     string // the UID of the controlling owner
 	labels    *wire.Labels
 	fields    map[Field]bool // each value that an index has returned for the object
-
-	// reader shows labels to the selectors of all queries. It changes as they use it,
-	// so properties are not safe for concurrent use.
-	reader wire.LabelReader
 }
 
 // propertiesOf returns the properties of an object, with its values in the
@@ -37,8 +33,6 @@ func propertiesOf(o *wire.Object, indexes []*Index) (p *properties, failure erro
 		labels:    o.Labels(),
 		fields:    map[Field]bool{},
 	}
-	p.reader.Reset(p.labels)
-
 	for _, index := range indexes {
 		values, err := index.Values(o)
 		if err != nil {
@@ -63,7 +57,7 @@ func (p *properties) equal(other *properties) bool {
 }
 
 // matches reports whether the object meets all terms of q. It must agree with
-// Matcher.Matches, which tests the object itself. A nil p matches no query.
+// Query.Matches, which tests the object itself. A nil p matches no query.
 func (p *properties) matches(q *Query) bool {
 	if p == nil {
 		return false
@@ -75,8 +69,10 @@ func (p *properties) matches(q *Query) bool {
 		return false
 	}
 
-	if !q.matchesLabels(&p.reader) {
-		return false
+	for _, selector := range q.Selectors {
+		if !selector.Matches(p.labels) {
+			return false
+		}
 	}
 	for _, f := range q.Fields {
 		if !p.fields[f] {

@@ -45,57 +45,36 @@ type Index struct {
 	Values func(*wire.Object) ([]string, error)
 }
 
-// Matcher tests the objects of one List against a Query. Unlike the Query, it is
-// not safe for concurrent use.
-type Matcher struct {
-	query  *Query
-	labels wire.LabelReader
-}
-
-// NewMatcher returns a Matcher for q.
-func (q *Query) NewMatcher() *Matcher { return &Matcher{query: q} }
-
 // MatchesMetadata reports whether o meets all terms except the Fields. It
 // decodes nothing.
-func (m *Matcher) MatchesMetadata(o *wire.Object) bool {
-	q := m.query
+func (q *Query) MatchesMetadata(o *wire.Object) bool {
 	if q.Namespace != "" && o.Key().Namespace != q.Namespace {
 		return false
 	}
 	if q.Owner != "" && o.Owner().UID != q.Owner {
 		return false
 	}
-	if len(q.Selectors) == 0 {
-		return true // Labels would have to parse an object that is not compacted
+	for _, selector := range q.Selectors {
+		if !selector.Matches(o.Labels()) {
+			return false
+		}
 	}
-
-	m.labels.Reset(o.Labels())
-	return q.matchesLabels(&m.labels)
+	return true
 }
 
 // Matches reports whether o meets all terms. The error is that of an index
 // function.
-func (m *Matcher) Matches(o *wire.Object) (bool, error) {
-	if !m.MatchesMetadata(o) {
+func (q *Query) Matches(o *wire.Object) (bool, error) {
+	if !q.MatchesMetadata(o) {
 		return false, nil
 	}
-	for _, f := range m.query.Fields {
+	for _, f := range q.Fields {
 		values, err := f.Index.Values(o)
 		if !slices.Contains(values, f.Value) {
 			return false, err
 		}
 	}
 	return true, nil
-}
-
-// matchesLabels reports whether an object's labels match all selectors.
-func (q *Query) matchesLabels(l *wire.LabelReader) bool {
-	for _, selector := range q.Selectors {
-		if !selector.Matches(l) {
-			return false
-		}
-	}
-	return true
 }
 
 // Candidates returns the objects that the indexes of an informer find for the

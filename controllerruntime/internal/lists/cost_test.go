@@ -134,8 +134,10 @@ var hostile = map[string]func(scale int) workload{
 		all := without(append(words("x", 16*scale), "z")...)
 		return workload{secrets: 1000 * scale, labelsOf: withLabels(29), terms: all}
 	},
-	"4-terms,objects-of-32-labels": func(scale int) workload {
-		return workload{secrets: 1000 * scale, labelsOf: withLabels(29), terms: without("x00", "x01", "x02", "z")}
+	// This is the largest number of labels that is scanned for each term.
+	"terms,objects-of-8-labels": func(scale int) workload {
+		all := without(append(words("x", 125*scale), "z")...)
+		return workload{secrets: 250 * scale, labelsOf: withLabels(5), terms: all}
 	},
 }
 

@@ -77,8 +77,8 @@ func (m *model) drawValue(label string) string {
 	return oneOf(m, "", "1", "1", "1", "2")
 }
 
-// drawSecret returns a Secret with few labels, or with about as many as are still
-// scanned, or with far more.
+// drawSecret returns a Secret with about as many labels as are still scanned, or with
+// far more.
 func (m *model) drawSecret(n int) *corev1.Secret {
 	s := secret(n, namespaceCount, map[string]string{})
 	for _, name := range words("l", labelCount) {
@@ -86,7 +86,7 @@ func (m *model) drawSecret(n int) *corev1.Secret {
 			s.Labels[name] = m.drawValue(name)
 		}
 	}
-	for _, name := range words("extra", oneOf(m, 0, 0, 0, 22, 24, 100)) {
+	for _, name := range words("extra", oneOf(m, 0, 0, 0, 0, 30, 100)) {
 		s.Labels[name] = "1"
 	}
 	s.Annotations = map[string]string{"words": m.drawWords(), "nonce": fmt.Sprint(m.random.Int())}

@@ -79,10 +79,9 @@ func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 		}
 	}
 
-	matcher := q.NewMatcher()
 	for _, i := range k.Informers {
 		for object := range q.Candidates(i) {
-			if matcher.MatchesMetadata(object) {
+			if q.MatchesMetadata(object) {
 				add(object)
 			}
 		}
@@ -91,7 +90,7 @@ func (k *Kind) find(q *reads.Query) (found []*wire.Object, failure error) {
 		// one by one, which may fail again.
 		for _, f := range q.Fields {
 			for object := range i.Informer.Store().Unindexed(f.Index.ID) {
-				matches, err := matcher.Matches(object)
+				matches, err := q.Matches(object)
 				failure = cmp.Or(failure, err)
 				if matches {
 					add(object)
@@ -118,9 +117,8 @@ func (k *Kind) listOnDemand(
 	}
 
 	// The server may have sent newer objects, with other labels or owners.
-	matcher := q.NewMatcher()
 	return slices.DeleteFunc(whole, func(object *wire.Object) bool {
-		return !matcher.MatchesMetadata(object)
+		return !q.MatchesMetadata(object)
 	}), nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
@@ -182,18 +183,15 @@ func TestLabel_ofJSONAgreesWithADecoder(t *testing.T) {
 // A selector looks up each of its terms, and a tenant can choose how many terms
 // and labels there are. A scan for each term would take quadratic time.
 func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
-	var entries []byte
-	for n := range 1000 {
-		entries = appendEntry(entries, fmt.Sprint("label-", n), "early")
-	}
-	entries = appendEntry(entries, "label-7", "last")
-	labels := &Labels{entries: stringEntries(entries)}
+	for _, count := range []int{maxScannedLabels + 1, 1000} {
+		labels := numberedLabels(count)
+		labels.Has("first")
 
-	// The first lookup builds a map.
-	labels.Has("first")
-	labels.entries = stringEntries(make([]byte, 2*len(entries))) // a further scan would find nothing
-	if value := labels.Get("label-7"); value != "last" || labels.Has("label-1000") {
-		t.Errorf("label-7 is %q; want its last entry, and no label-1000", value)
+		// Only a scan can find an entry that is added after the first lookup.
+		labels.entries += stringEntries(appendEntry(nil, "late", ""))
+		if labels.Get("l7") != "7" || labels.Has("late") {
+			t.Errorf("%d labels were scanned again, or l7 is not found", count)
+		}
 	}
 }
 
@@ -206,55 +204,50 @@ func numberedLabels(count int) *Labels {
 	return &Labels{entries: stringEntries(entries)}
 }
 
-func TestLabels_keepAMapOnlyIfTheyAreMany(t *testing.T) {
-	for count, want := range map[int]bool{maxScannedLabels: false, maxScannedLabels + 1: true} {
-		labels := numberedLabels(count)
-		var r LabelReader
-		r.Reset(labels)
-		for range 100 {
-			r.Has("absent")
-		}
-		if hasMap := labels.byName.Load() != nil; hasMap != want {
-			t.Errorf("%d labels have a map: %t; want %t", count, hasMap, want)
-		}
-	}
-}
-
-func TestLabelReader_agreesWithAMapAndScansLittle(t *testing.T) {
+// The names are not sorted, and may repeat.
+func TestLabels_agreeWithAMap(t *testing.T) {
 	rng := randtest.New(t)
-	var r LabelReader
-	for range 500 {
-		count := rng.IntN(2 * maxScannedLabels)
-		labels := numberedLabels(count)
-		if rng.IntN(2) == 0 {
-			labels.entries += stringEntries(appendEntry(nil, "l0", "repeated"))
+	drawName := func() string { return strings.Repeat("n", rng.IntN(3)*rng.IntN(2)*100) + "abcdef"[rng.IntN(7):] }
+	for range 1000 {
+		var entries []byte
+		byName := map[string]string{}
+		for n := range rng.IntN(4 * maxScannedLabels) {
+			name := drawName()
+			byName[name] = strings.Repeat("v", 10*n)
+			entries = appendEntry(entries, name, byName[name])
 		}
-		byName := labels.Map()
 
-		r.Reset(labels)
-		for range rng.IntN(200) {
-			name := fmt.Sprint("l", rng.IntN(2*maxScannedLabels))
+		labels := &Labels{entries: stringEntries(entries)}
+		for range 20 {
+			name := drawName()
 			want, exists := byName[name]
-			if got, ok := r.Lookup(name); got != want || ok != exists || r.Get(name) != want || r.Has(name) != exists {
-				t.Fatalf("%s of %d labels is %q, %t; want %q, %t", name, count, got, ok, want, exists)
+			if got, ok := labels.Lookup(name); got != want || ok != exists {
+				t.Fatalf("%q in %q is %q, %t; want %q, %t", name, entries, got, ok, want, exists)
 			}
 		}
-		if r.scanned > maxScannedPerObject+maxScannedLabels {
-			t.Fatalf("%d labels were scanned, of an object with %d", r.scanned, count)
-		}
 	}
 }
 
-func TestLabelReader_allocatesNothingForFurtherObjects(t *testing.T) {
-	labels := numberedLabels(maxScannedLabels)
-	var r LabelReader
-	allocations := testing.AllocsPerRun(100, func() {
-		r.Reset(labels)
-		for range 100 {
-			r.Has("absent")
+// Nodes often have dozens of labels.
+func TestLabels_takeLittleMemoryForLookups(t *testing.T) {
+	for count, want := range map[int]int{maxScannedLabels: 0, 60: 300} {
+		all := make([]*Object, 1000)
+		for i := range all {
+			all[i] = &Object{labels: numberedLabels(count)}
 		}
-	})
-	if allocations > 0 {
-		t.Errorf("an object takes %v allocations", allocations)
+		bytesEach := func(lookUp func(*Object)) int {
+			return heaptest.Allocated(func() {
+				for _, o := range all {
+					lookUp(o)
+				}
+			}) / len(all)
+		}
+
+		if got := bytesEach(func(o *Object) { o.Label("l1") }); got > 8 {
+			t.Errorf("an index takes %d bytes for %d labels; want none", got, count)
+		}
+		if got := bytesEach(func(o *Object) { o.Labels().Has("l1") }); got > want+8 {
+			t.Errorf("a selector takes %d bytes for %d labels; want at most %d", got, count, want)
+		}
 	}
 }

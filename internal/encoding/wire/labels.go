@@ -1,7 +1,10 @@
 package wire
 
 import (
+	"cmp"
 	"maps"
+	"slices"
+	"strings"
 	"sync/atomic"
 )
 
@@ -12,38 +15,31 @@ import (
 type Labels struct {
 	entries stringEntries
 
-	// byName holds the same entries as a map. It is nil unless there are more than
-	// maxScannedLabels, in which case the first Lookup sets it.
-	byName atomic.Pointer[map[string]string]
+	// byName is nil unless there are more than maxScannedLabels, in which case the
+	// first Lookup sets it to the result of entries.offsetsByName.
+	byName atomic.Pointer[[]uint32]
 }
 
-// maxScannedLabels is the number of labels up to which Lookup searches them one
-// by one. A map is quicker, but takes several times the memory of the labels.
-const maxScannedLabels = 32
+// maxScannedLabels is the number of labels up to which Lookup goes through them one
+// by one. Without a bound, the cost of a selector would be the number of its terms
+// times the number of labels, and a tenant can choose both.
+const maxScannedLabels = 8
 
-// Lookup returns the value of a label, and whether it exists. Use a LabelReader
-// for a selector that may be long.
+// Lookup returns the value of a label, and whether it exists. If there are many
+// labels, the first call prepares a binary search for the later ones. That takes 4
+// bytes for each label, whereas a map would take more than the rest of the object.
 func (l *Labels) Lookup(name string) (value string, ok bool) {
-	value, ok, _ = l.lookup(name)
+	if offsets := l.byName.Load(); offsets != nil {
+		return l.entries.search(*offsets, name)
+	}
+
+	value, ok, count := l.entries.lookup(name)
+
+	// Concurrent calls may each sort the offsets. That is harmless, as all are equal.
+	if count > maxScannedLabels {
+		l.byName.Store(new(l.entries.offsetsByName(count)))
+	}
 	return value, ok
-}
-
-// lookup is Lookup, and also returns the number of labels that it has scanned.
-func (l *Labels) lookup(name string) (value string, ok bool, scanned int) {
-	if byName := l.byName.Load(); byName != nil {
-		value, ok = (*byName)[name]
-		return value, ok, 0
-	}
-
-	value, ok, scanned = l.entries.lookup(name)
-
-	// Concurrent calls may each build the map. That is harmless, as all are equal.
-	if scanned > maxScannedLabels {
-		byName := make(map[string]string, scanned)
-		l.copyTo(byName)
-		l.byName.Store(&byName)
-	}
-	return value, ok, scanned
 }
 
 // Equal reports whether two sets have the same labels in the same order. API
@@ -73,73 +69,6 @@ func (l *Labels) Map() map[string]string {
 		return nil
 	}
 	return maps.Collect(l.All)
-}
-
-// copyTo adds the labels to a map.
-func (l *Labels) copyTo(byName map[string]string) {
-	for name, value := range l.All {
-		byName[name] = value
-	}
-}
-
-// LabelReader shows a selector the Labels of one object after another. Like Labels,
-// it implements labels.Labels of apimachinery.
-//
-// A selector looks up a label for each of its terms, and a tenant may choose both
-// the terms and the labels. To scan the labels for each term would cost the product
-// of the two. So once the scans of one object have cost about as much as a map
-// would, the reader copies the labels into a map. It reuses that for the next
-// object, so the stored objects get no larger.
-//
-// The zero value is ready for Reset. It is not safe for concurrent use.
-type LabelReader struct {
-	labels  *Labels
-	scanned int // the number of labels that were scanned since Reset
-
-	// byName is empty until scanned exceeds maxScannedPerObject, and then holds the
-	// labels. These are never more than maxScannedLabels, as more have their own map.
-	byName map[string]string
-}
-
-// maxScannedPerObject is the number of labels that a LabelReader scans before it
-// changes to a map. So an object with 8 labels needs none for up to 7 terms.
-const maxScannedPerObject = 48
-
-// Reset makes the reader show other labels.
-func (r *LabelReader) Reset(labels *Labels) {
-	r.labels = labels
-	r.scanned = 0
-	clear(r.byName)
-}
-
-// Lookup returns the value of a label, and whether it exists.
-func (r *LabelReader) Lookup(name string) (value string, ok bool) {
-	if r.scanned <= maxScannedPerObject || r.labels.byName.Load() != nil {
-		value, ok, scanned := r.labels.lookup(name)
-		r.scanned += scanned
-		return value, ok
-	}
-
-	if r.byName == nil {
-		r.byName = map[string]string{}
-	}
-	if len(r.byName) == 0 {
-		r.labels.copyTo(r.byName)
-	}
-	value, ok = r.byName[name]
-	return value, ok
-}
-
-// Has reports whether a label exists.
-func (r *LabelReader) Has(name string) bool {
-	_, ok := r.Lookup(name)
-	return ok
-}
-
-// Get returns the value of a label, or "".
-func (r *LabelReader) Get(name string) string {
-	value, _ := r.Lookup(name)
-	return value
 }
 
 // stringEntries is an encoded map. Names and values alternate, each preceded by
@@ -188,4 +117,41 @@ func (e stringEntries) lookup(name string) (value string, ok bool, count int) {
 		}
 	}
 	return value, ok, count
+}
+
+// offsetsByName returns the offsets of the count entries, sorted by their names.
+// Among entries with the same name, the last comes first.
+func (e stringEntries) offsetsByName(count int) []uint32 {
+	offsets := make([]uint32, count)
+	rest := e
+	for i := range offsets {
+		offsets[i] = uint32(len(e) - len(rest))
+		_, rest = rest.cut()
+		_, rest = rest.cut()
+	}
+
+	slices.SortFunc(offsets, func(a, b uint32) int {
+		return cmp.Or(strings.Compare(e.nameAt(a), e.nameAt(b)), cmp.Compare(b, a))
+	})
+	return offsets
+}
+
+// search returns the value for a name. offsets is the result of offsetsByName.
+func (e stringEntries) search(offsets []uint32, name string) (value string, ok bool) {
+	at, ok := slices.BinarySearchFunc(offsets, name, func(offset uint32, name string) int {
+		return strings.Compare(e.nameAt(offset), name)
+	})
+	if !ok {
+		return "", false
+	}
+
+	_, afterName := e[offsets[at]:].cut()
+	value, _ = afterName.cut()
+	return value, true
+}
+
+// nameAt returns the name of the entry that begins at an offset.
+func (e stringEntries) nameAt(offset uint32) string {
+	name, _ := e[offset:].cut()
+	return name
 }

@@ -262,8 +262,13 @@ func (o *Object) Labels() *Labels {
 	return &Labels{entries: stringEntries(unsafeString(o.appendEntries(nil, metaLabels)))}
 }
 
-// Label returns the value of a label, and whether the object has it.
-func (o *Object) Label(name string) (string, bool) { return o.Labels().Lookup(name) }
+// Label returns the value of a label, and whether the object has it. It goes through
+// all labels, and so adds nothing to the object's memory, which suits an index of all
+// objects. To look up many labels, use Labels.
+func (o *Object) Label(name string) (string, bool) {
+	value, ok, _ := o.Labels().entries.lookup(name)
+	return value, ok
+}
 
 // Annotation returns the value of an annotation, and whether the object has it.
 func (o *Object) Annotation(name string) (string, bool) {
