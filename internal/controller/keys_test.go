@@ -58,6 +58,9 @@ func startParking(
 	})
 	c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Workers: 8,
+		// The default name of a lane points into the first key of its namespace, and
+		// would keep that one in memory.
+		Queue: hark.QueueOptions{Lane: func(context.Context, *hark.Cache, hark.Key) string { return "all" }},
 		Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap) (hark.Result, error) {
 			time.Sleep(time.Second)
 			return hark.Result{}, hark.Permanent(errors.New("there is no such object"))
