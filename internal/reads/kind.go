@@ -188,7 +188,8 @@ func (k *Kind) removeIndexEntry(entry *indexEntry) {
 // shrinkListIndex copies a large listIndex that has lost most of its keys, because
 // a Go map never becomes smaller. The caller holds Tracker.mu.
 func (k *Kind) shrinkListIndex() {
-	if k.listIndexPeak > maxIndexKeys && len(k.listIndex) < k.listIndexPeak/4 {
+	const small = 1024
+	if k.listIndexPeak > small && len(k.listIndex) < k.listIndexPeak/4 {
 		k.listIndex = maps.Collect(maps.All(k.listIndex))
 		k.listIndexPeak = len(k.listIndex)
 	}

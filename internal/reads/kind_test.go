@@ -125,10 +125,24 @@ func TestLeastUsed_looksUpEachIndexKeyOnce(t *testing.T) {
 	}
 }
 
+func TestReaders_asksNoListOfThousandsOfOtherValues(t *testing.T) {
+	tracker := New(nil)
+	kind := tracker.AddKind(KindOptions{})
+	calls := 0
+	q := queryIn("app", "v", 10_000)
+	q.Selectors[0] = countingSelector{q.Selectors[0], &calls}
+	kind.RecordList(tracker.Begin(keyNamed("a")), q)
+
+	if keys := readersOf(t, kind, update(t, nil, labels.Set{"app": "other"})); len(keys) > 0 || calls > 0 {
+		t.Errorf("got %v after %d calls of the selector", keys, calls)
+	}
+}
+
 func TestRecordList_takesLittleMemoryAndFreesItWithTheKey(t *testing.T) {
 	for _, c := range []struct{ keys, values, maxBytesPerValue int }{
 		{keys: 1, values: 150_000, maxBytesPerValue: 40}, // too many for index keys
-		{keys: 150, values: maxIndexKeys, maxBytesPerValue: 160},
+		{keys: 10, values: maxIndexKeys, maxBytesPerValue: 160},
+		{keys: 150, values: 1000, maxBytesPerValue: 160},
 	} {
 		tracker := New(nil)
 		kind := tracker.AddKind(KindOptions{})

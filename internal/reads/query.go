@@ -239,8 +239,9 @@ func (q *Query) indexKeyChoices(kindID hash) (choices [][]hash) {
 }
 
 // maxIndexKeys limits the index keys of a query, because each takes far more memory
-// than its value does in the tenant's object.
-const maxIndexKeys = 1024
+// than its value does in the tenant's object. This many take about 2 MiB. The limit
+// is not lower, because a query beyond it is tested against every event.
+const maxIndexKeys = 16_384
 
 // labelIndexKeys returns an index key for each value that a requirement accepts.
 // It returns false if the requirement does not list them, as with != or exists, or
