@@ -15,11 +15,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
+	"k8s.io/client-go/tools/cache"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -122,8 +124,10 @@ func (m *model) change(through writer, n int) (before, after *corev1.Secret) {
 	return before, after
 }
 
-// drawTerm returns a requirement with any operator. A set may repeat values, and may
-// have more than an index of tracked Lists takes.
+// manyValues are more than the index of tracked Lists takes for one term.
+var manyValues = words("many", 17_000)
+
+// drawTerm returns a requirement with any operator. A set may repeat values.
 func (m *model) drawTerm() labels.Requirement {
 	name, value := m.drawLabel()
 	values := []string{value}
@@ -134,6 +138,9 @@ func (m *model) drawTerm() labels.Requirement {
 			values = append(values, m.drawValue(name))
 		}
 		values = append(values, words("unused", oneOf(m, 0, 0, 0, 200, 1100))...)
+		if m.random.IntN(40) == 0 {
+			values = append(values, manyValues...)
+		}
 	case selection.Exists, selection.DoesNotExist:
 		values = nil
 	case selection.GreaterThan:
@@ -234,7 +241,9 @@ func TestList_agreesWithAScan(t *testing.T) {
 // compareIndex checks client-go's Index, which finds the Secrets that share a word
 // with an example.
 func (m *model) compareIndex(index func(name string, example any) ([]any, error)) {
+	// The example may have more words than the index has.
 	example := m.drawSecret(0)
+	example.Annotations["words"] += " " + strings.Join(words("unused", oneOf(m, 0, 400)), " ")
 	wanted := strings.Fields(example.Annotations["words"])
 
 	var found []*corev1.Secret
@@ -329,4 +338,14 @@ func TestReads_wakeTheKeysThatAScanFinds(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestIndex_leavesTheValuesOfItsExampleAlone(t *testing.T) {
+	byFinalizer := func(object any) ([]string, error) { return object.(*corev1.Secret).Finalizers, nil }
+	i := clientgo.NewSharedIndexInformer(&cache.ListWatch{}, &corev1.Secret{}, 0, cache.Indexers{"f": byFinalizer})
+
+	example := secret(0, 1, nil)
+	example.Finalizers = []string{"b", "a", "b"}
+	must.Get(i.GetIndexer().Index("f", example))
+	rig.WantEqual(t, example.Finalizers, []string{"b", "a", "b"})
 }
