@@ -36,8 +36,8 @@ type Term struct {
 // once for each.
 //
 // Its cost depends on the number of records of the rarest term (see Count), and
-// on the number of assumptions. It is never the product of one of these and the
-// number of a term's values.
+// on the number of assumptions. A term with many values may add the number of its
+// own records, but never multiplies the cost by its values.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
