@@ -43,7 +43,8 @@
 //	          interruption queued. If a layer has no work for it, it is idle.
 //	parked    it has failed for good. It is like idle, but a resync leaves it
 //	          alone, as it does a key that waits for its retry. Of the parked
-//	          keys without an object, all but the newest 1,000 become idle.
+//	          keys without an object, all but the newest 1,000 become idle, unless
+//	          they have been woken.
 //	deferred  due while the gate of its term is closed: see Term.deferred. It is
 //	          queued if the term opens again.
 //

@@ -208,7 +208,8 @@ func measure(b *testing.B, peer *time.Duration, f func()) {
 }
 
 // startTracked returns two listers of one controller. The second lists in a reconcile,
-// and follows that by one without reads. So each List is recorded anew, and removed.
+// and then runs another reconcile that reads nothing. Each call thus includes the cost
+// of recording the List, and of removing that record.
 func (w *world) startTracked() (untracked, tracked lister) {
 	work := make(chan func(context.Context, *hark.Cache))
 	object := reader("reader")
