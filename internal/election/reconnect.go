@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http/httptrace"
+	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -68,6 +69,24 @@ type reconnectState struct {
 
 	reconnects int // see Status.Reconnects
 	watchMoves int // see Status.WatchMoves
+}
+
+// These make the warning for an Elector that HasConnectionPool.
+const (
+	poolMessage = "client-go's connection pool is on, so a leader may stop working " +
+		"for as long as one API server is faulty"
+	poolHint = "turn the pool off: remove MinConnectionPoolSize from the rest.Config, " +
+		"or min-connection-pool-size from the kubeconfig"
+)
+
+// HasConnectionPool reports whether the client's configuration spreads requests
+// over several connections. The three steps do not reach all of those, and do not
+// even begin while the Lease is renewed on a healthy one.
+func (e *Elector) HasConnectionPool() bool {
+	// The field is new in client-go 0.38, and Hark also builds with older versions.
+	config := reflect.ValueOf(opaque.Unwrap(e.leases.client).Config).Elem()
+	size := config.FieldByName("MinConnectionPoolSize")
+	return size.CanInt() && size.Int() > 1
 }
 
 // traceConnection returns a context for one request. used then holds the

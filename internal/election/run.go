@@ -130,6 +130,10 @@ func (e *Elector) startElection(ctx context.Context) {
 	}
 	e.updateReadiness()
 
+	if e.HasConnectionPool() {
+		e.shards[0].log(slog.LevelWarn, poolMessage, "hint", poolHint)
+	}
+
 	logger := logs.Adapt(cmp.Or(e.options.Logger, logs.FromContext(ctx)))
 	stopLogging := e.startLogging(logger)
 	go func() {

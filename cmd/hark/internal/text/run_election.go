@@ -39,6 +39,12 @@ var (
 		"警告：持有 Lease {lease} 的 {holder} 使用了不同的命令行。滚动更新期间这是正常的；如果它是另一个任务，请用 --leader-elect-resource-name 为每个任务单独命名")
 )
 
+// ConnectionPool takes the place of the elector's own warning, whose log is
+// discarded. Only a build with client-go 0.38 or later can have a pool.
+var ConnectionPool = message(
+	"warning: the connection pool is on, so a leader may stop working for as long as one API server is faulty. Remove min-connection-pool-size from the kubeconfig",
+	"警告：连接池已开启。只要有一台 API server 出故障，leader 就可能在故障期间一直无法工作。请从 kubeconfig 中去掉 min-connection-pool-size")
+
 // The status of a single Lease, printed when it changes. {identity} is the name
 // of this process in the Lease. If there is a problem, LeaseFailing is printed
 // while this process still works, and LeaseUnused while it does not.

@@ -44,6 +44,10 @@ func (c *clusterSource) createElector() error {
 	if err != nil {
 		return cmdutil.UsageError(err.Error(), "")
 	}
+	if elector.HasConnectionPool() {
+		c.env.LogMessage(text.ConnectionPool)
+	}
+
 	c.elector = elector
 	c.runner.Options.Replicas = elector
 	return nil
