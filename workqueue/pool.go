@@ -59,12 +59,16 @@ type Result struct {
 }
 
 // Permanent marks err as an error that a retry cannot fix, so that a Pool parks
-// the item. Permanent(nil) is nil.
+// the item. Among several errors, in errors.Join or in apimachinery's Aggregate,
+// one permanent part at any depth is enough. Permanent(nil) is nil.
 func Permanent(err error) error { return core.Permanent(err) }
 
 // RetryAfter marks err so that a Pool retries the item after delay, such as the
 // Retry-After of a response, instead of after the backoff. The failure is counted
 // like any other. If err is nil, or delay is 0 or less, RetryAfter returns err.
+//
+// The mark has no effect inside apimachinery's Aggregate. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/order.md#several-errors-at-once.
 func RetryAfter(err error, delay time.Duration) error { return core.RetryAfter(err, delay) }
 
 // When a Pool cancels the context of a run, context.Cause matches one of these

@@ -18,6 +18,9 @@ var (
 	// ended.
 	ErrDrainTimeout = errors.New("workqueue: the pool stopped and the drain timed out")
 
+	// errPermanent matches every result of Permanent in errors.Is.
+	errPermanent = errors.New("workqueue: the error is permanent")
+
 	// errGoexit is the error of a run that neither returned nor panicked.
 	errGoexit = errors.New("workqueue: the run called runtime.Goexit")
 )
@@ -40,6 +43,10 @@ func (e *permanentError) Error() string { return e.Err.Error() }
 
 // Unwrap returns the marked error.
 func (e *permanentError) Unwrap() error { return e.Err }
+
+// Is matches errPermanent. The mark is looked for with errors.Is, because
+// errors.As does not see into apimachinery's Aggregate.
+func (e *permanentError) Is(target error) bool { return target == errPermanent }
 
 // retryAfterError is an error with the time of its retry.
 type retryAfterError struct {

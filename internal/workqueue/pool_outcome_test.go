@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	utilerrors "k8s.io/apimachinery/pkg/util/errors"
+
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -215,6 +217,46 @@ func TestPool_doesNotPauseBetweenItems(t *testing.T) {
 		}
 		b.mustEnd(t)
 	})
+}
+
+func TestPool_findsMarksAmongSeveralErrors(t *testing.T) {
+	aggregate := func(errs ...error) error { return utilerrors.NewAggregate(errs) }
+	wrap := func(err error) error { return fmt.Errorf("sync: %w", err) }
+	plain := errors.New("no")
+	permanent := workqueue.Permanent(plain)
+	later := workqueue.RetryAfter(plain, time.Minute)
+
+	parked := []string{"0s a try 1 parked"}
+	afterBackoff := []string{"0s a try 1 retried", "10ms a try 2 succeeded"}
+	afterPause := []string{"0s a try 1 retried", "1m0s a try 2 succeeded"}
+
+	for name, test := range map[string]struct {
+		err  error
+		want []string
+	}{
+		"no mark":                 {aggregate(plain, wrap(plain)), afterBackoff},
+		"Permanent, joined":       {errors.Join(plain, permanent), parked},
+		"Permanent, aggregated":   {aggregate(plain, permanent), parked},
+		"Permanent, nested":       {wrap(aggregate(plain, errors.Join(aggregate(aggregate(wrap(permanent)))))), parked},
+		"Permanent with a pause":  {errors.Join(later, aggregate(permanent)), parked},
+		"RetryAfter, joined":      {errors.Join(plain, later), afterPause},
+		"RetryAfter on the whole": {workqueue.RetryAfter(aggregate(plain), time.Minute), afterPause},
+
+		// docs/guide/order.md names this limit.
+		"RetryAfter, aggregated": {aggregate(plain, later), afterBackoff},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				first := func() (workqueue.Result, error) { return workqueue.Result{}, test.err }
+				b := newBench(t, script(first, succeed), workqueue.PoolOptions[string]{})
+
+				b.queue.Add("a")
+				time.Sleep(time.Hour)
+				b.expect(t, test.want...)
+				b.mustEnd(t)
+			})
+		})
+	}
 }
 
 func TestPermanent_parksTheItem(t *testing.T) {

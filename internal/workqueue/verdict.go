@@ -31,7 +31,6 @@ type verdict struct {
 // PoolOptions.DrainTimeout has ended the run's context. An error may carry
 // several marks, in which case the first of the cases below wins.
 func judge(result Result, err error, drainTimedOut bool) verdict {
-	_, permanent := errors.AsType[*permanentError](err)
 	restored, _ := errors.AsType[*Restored](err)
 
 	switch {
@@ -45,7 +44,7 @@ func judge(result Result, err error, drainTimedOut bool) verdict {
 		return verdict{outcome: Waiting}
 	case errors.Is(err, ErrInterrupted):
 		return verdict{outcome: Interrupted}
-	case permanent:
+	case errors.Is(err, errPermanent):
 		// No retry can help, so it does not matter whether the drain has timed out.
 		return verdict{outcome: Parked, isFailure: true}
 	case drainTimedOut:
