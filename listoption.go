@@ -45,8 +45,12 @@ func MatchingLabels(set map[string]string) ListOption {
 }
 
 // MatchingLabelsSelector selects objects by a selector, such as a Deployment's: see
-// metav1.LabelSelectorAsSelector.
+// metav1.LabelSelectorAsSelector. A nil selector selects nothing, as in
+// controller-runtime.
 func MatchingLabelsSelector(selector labels.Selector) ListOption {
+	if selector == nil {
+		selector = labels.Nothing()
+	}
 	return func(q *listQuery) { q.untyped.RequireLabels(selector) }
 }
 

@@ -71,7 +71,8 @@ func selects(t *testing.T, watch hark.Watch) {
 			[]hark.ListOption{hark.MatchingLabelsSelector(selector)},
 			"default/a, default/b, other/a",
 		},
-		"an owner": {[]hark.ListOption{hark.ControlledBy(owner)}, "default/c"},
+		"a nil selector": {[]hark.ListOption{hark.MatchingLabelsSelector(nil)}, ""},
+		"an owner":       {[]hark.ListOption{hark.ControlledBy(owner)}, "default/c"},
 		// This owner was never created, so it has no UID.
 		"no owner": {[]hark.ListOption{hark.ControlledBy(rig.ConfigMap("stranger"))}, ""},
 		"two fields": {
