@@ -57,7 +57,8 @@ also have "deleting".
 For a custom resource it is a condition such as Ready, the phase, the state or the ready
 replicas. Without any of these, it is up to four short fields of the status, such as
 health=Degraded progress=40%. A field is left out if its name or value suggests a
-credential; --diff, --explain, -o json and -o yaml still show it.
+credential; --diff, --explain, -o json and -o yaml still show it. A boolean never counts
+as a credential.
 
 Each kind has its own watch, so there is no order between kinds: pods can be printed
 before their Deployment.
@@ -82,7 +83,8 @@ managedFields, unless --show-managed-fields is given.`,
 
 自定义资源优先显示 Ready 等 condition、phase、state 或就绪的副本数。这些都没有时，
 从 status 中取最多四个较短的字段，例如 health=Degraded progress=40%。名字或取值疑似
-凭据的字段不会显示；但 --diff、--explain、-o json 和 -o yaml 仍会输出这些字段。
+凭据的字段不会显示（布尔值除外）；但 --diff、--explain、-o json 和 -o yaml 仍会输出
+这些字段。
 
 各个类型分别监听，彼此之间没有先后顺序：Pod 可能先于它所属的 Deployment 显示。
 

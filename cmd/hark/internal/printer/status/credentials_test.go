@@ -87,6 +87,13 @@ func TestOf_showsOrdinaryFields(t *testing.T) {
 	}
 }
 
+func TestOf_showsABooleanWhateverItsName(t *testing.T) {
+	status := map[string]any{"authorized": false, "hasPassword": true, "password": "hunter2"}
+	if got, want := widgetStatus(status), "authorized=false hasPassword=true"; got != want {
+		t.Errorf("the status is shown as %q; want %q", got, want)
+	}
+}
+
 func TestOf_redactsThePasswordOfAURLInAnEvent(t *testing.T) {
 	const image = "cannot pull https://registry:5000/web@sha256:abc"
 	for message, want := range map[string]string{

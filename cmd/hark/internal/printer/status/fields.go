@@ -25,7 +25,7 @@ func fieldsStatus(o map[string]any) string {
 	var names []string
 	for name, value := range status {
 		isTooLate := len(names) == maxFields && name > names[maxFields-1]
-		if isTooLate || !showsField(name) || formatScalar(value) == "" {
+		if isTooLate || !showsField(name, value) || formatScalar(value) == "" {
 			continue
 		}
 		names = append(names, name)
@@ -40,9 +40,14 @@ func fieldsStatus(o map[string]any) string {
 	return strings.Join(fields, " ")
 }
 
-// showsField reports whether a field with this name belongs on the line.
-func showsField(name string) bool {
-	if !isShortText(name) || needsQuotes(name) || suggestsCredential(name) {
+// showsField reports whether the name of a field lets it be on the line.
+func showsField(name string, value any) bool {
+	if !isShortText(name) || needsQuotes(name) {
+		return false
+	}
+
+	// A boolean, such as authorized=false, cannot be a credential.
+	if _, isBoolean := value.(bool); !isBoolean && suggestsCredential(name) {
 		return false
 	}
 
