@@ -103,6 +103,10 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 
 	base, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
+		if redacted := connection.RedactAddress(config.Host); redacted != config.Host {
+			// err would quote the credentials.
+			return nil, fmt.Errorf("kube: server address %q is not a valid URL", redacted)
+		}
 		return nil, fmt.Errorf("kube: server address %q: %w", config.Host, err)
 	}
 	prefix := strings.TrimRight(base.Path, "/") // not empty behind some proxies
@@ -113,7 +117,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	hub := writes.Install(config)
 	client, err := newHTTPClient(config)
 	if err != nil {
-		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, err)
+		return nil, fmt.Errorf("kube: connection to %s: %w", base.Host, connection.RedactContents(err))
 	}
 
 	interval := firstPositive(o.RediscoverInterval, defaultRediscoverInterval)

@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/client/renew"
 )
 
@@ -51,7 +52,8 @@ func (e *NoConfigError) Unwrap() error { return e.Err }
 // Set its QPS and Burst for one; client-go's default is 5 requests a second.
 //
 // The error is a *NoConfigError, or client-go's error with the file, context or
-// field that is wrong.
+// field that is wrong. It leaves out a path that looks like the contents of a
+// file, because those may be credentials.
 func LoadConfig(o ConfigOptions) (*rest.Config, string, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = o.Kubeconfig
@@ -89,6 +91,9 @@ func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadin
 	if clientcmd.IsEmptyConfig(err) {
 		return &NoConfigError{Looked: searchedLocations(o, rules), Err: err}
 	}
+
+	// This must come first, or contents would be quoted as a missing file.
+	err = connection.RedactLoadError(err, o.Kubeconfig)
 	if o.Kubeconfig != "" && errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("kubeconfig %s: %w", o.Kubeconfig, os.ErrNotExist)
 	}
@@ -99,11 +104,15 @@ func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadin
 // order.
 func searchedLocations(o ConfigOptions, rules *clientcmd.ClientConfigLoadingRules) []string {
 	var looked []string
-	if o.Kubeconfig != "" {
+	variable := os.Getenv(clientcmd.RecommendedConfigPathEnvVar)
+	switch {
+	case o.Kubeconfig != "":
 		looked = append(looked, fmt.Sprintf("kubeconfig %s (names no cluster)", o.Kubeconfig))
-	} else {
+	case connection.IsContents(variable):
+		looked = append(looked, fmt.Sprintf("$KUBECONFIG (%v)", connection.ErrContents))
+	default:
 		origin := "$KUBECONFIG"
-		if os.Getenv(clientcmd.RecommendedConfigPathEnvVar) == "" {
+		if variable == "" {
 			looked = append(looked, "$KUBECONFIG (not set)")
 			origin = "default file"
 		}

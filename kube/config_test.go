@@ -1,9 +1,11 @@
 package kube
 
 import (
+	"encoding/base64"
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -178,6 +180,102 @@ func TestNew_rejectsAnInvalidConfiguration(t *testing.T) {
 		if _, err := New(config, Options{}); err == nil || !strings.HasPrefix(err.Error(), "kube: ") {
 			t.Errorf("%s: New returned %v; want an error of kube", name, err)
 		}
+	}
+}
+
+// expectNoCredential checks that err says want, and that neither it nor an error
+// that it wraps quotes hunter2, in plain text or in base64.
+func expectNoCredential(t *testing.T, err error, want string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v; want %q in it", err, want)
+	}
+	for ; err != nil; err = errors.Unwrap(err) {
+		if strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "aHVudGVyMm") {
+			t.Errorf("the error shows a credential: %v", err)
+		}
+	}
+}
+
+func base64Of(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
+
+// longSecret is too long for the name of a file.
+var longSecret = strings.Repeat("hunter2", 50)
+
+func TestLoadConfig_hidesAKubeconfigInPlaceOfItsPath(t *testing.T) {
+	yaml := strings.ReplaceAll(kubeconfigText, "secret", "hunter2")
+	for name, contents := range map[string]string{
+		"YAML":         yaml,
+		"YAML, a line": strings.ReplaceAll(yaml, "\n", " "),
+		"YAML, long":   strings.ReplaceAll(yaml, "hunter2", longSecret),
+		"JSON":         `{"users":[{"name":"u","user":{"token":"hunter2"}}]}`,
+		"base64":       base64Of("users: [{name: u, user: {token: " + longSecret[:42] + "}}]"),
+		"base64, long": base64Of("users: [{name: u, user: {token: " + longSecret + "}}]"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			home := isolate(t)
+			_, _, err := LoadConfig(ConfigOptions{Kubeconfig: contents})
+			expectNoCredential(t, err, "kubeconfig (must be the path of a file")
+
+			t.Setenv("KUBECONFIG", contents)
+			_, _, err = LoadConfig(ConfigOptions{})
+			expectNoCredential(t, err, "$KUBECONFIG (must be the path of a file")
+
+			// The variable does not matter if a file is named.
+			path := write(t, filepath.Join(home, "config"), kubeconfigText)
+			_, _, err = LoadConfig(ConfigOptions{Kubeconfig: path, Context: "three"})
+			expectNoCredential(t, err, `context "three" does not exist`)
+		})
+	}
+}
+
+func TestLoadConfig_stillShowsAMistypedPath(t *testing.T) {
+	home := isolate(t)
+	for _, name := range []string{
+		"my config", `"config"`, "config\n", "配置", strings.Repeat("0a", 32), strings.Repeat("deep/", 40) + "x",
+	} {
+		path := filepath.Join(home, name)
+		_, _, err := LoadConfig(ConfigOptions{Kubeconfig: path})
+		expectNoCredential(t, err, path)
+
+		t.Setenv("KUBECONFIG", path)
+		_, _, err = LoadConfig(ConfigOptions{})
+		expectNoCredential(t, err, path)
+	}
+}
+
+func TestLoadConfigAndNew_hideAKeyOrTokenInPlaceOfItsPath(t *testing.T) {
+	const pem = "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----"
+	const want = "must be the path of a file"
+	home := isolate(t)
+	certificate := write(t, filepath.Join(home, "certificate"), "x")
+
+	for _, contents := range []string{pem, base64Of(longSecret), "hunter2." + longSecret + ".hunter2"} {
+		for _, user := range []string{"client-certificate: certificate, client-key: ", "tokenFile: "} {
+			text := strings.ReplaceAll(kubeconfigText, "token: secret", user+strconv.Quote(contents))
+			_, _, err := LoadConfig(ConfigOptions{Kubeconfig: write(t, filepath.Join(home, "config"), text)})
+			expectNoCredential(t, err, want)
+		}
+
+		for _, config := range []*rest.Config{
+			{TLSClientConfig: rest.TLSClientConfig{CertFile: certificate, KeyFile: contents}},
+			{BearerTokenFile: contents},
+		} {
+			config.Host = "https://server.test"
+			_, err := New(config, Options{})
+			expectNoCredential(t, err, want)
+		}
+	}
+}
+
+func TestNew_hidesTheLoginOfAnInvalidAddress(t *testing.T) {
+	for _, host := range []string{
+		"https://ann:hunter2@server.test:x",
+		"ann:hunter2@server.test/a/b",
+		"https://ann:hunter2/#@?%@server.test",
+	} {
+		_, err := New(&rest.Config{Host: host}, Options{})
+		expectNoCredential(t, err, "REDACTED@server.test")
 	}
 }
 
