@@ -13,6 +13,8 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
@@ -241,12 +243,14 @@ func isCertificateError(err error) bool {
 	return ok
 }
 
-// hostOf returns a server's address without scheme and path.
+// hostOf returns the host and port of a server's address, or "" if it is invalid.
+// It parses the address as client-go does, for which the scheme is optional.
 func hostOf(address string) string {
-	if u, err := url.Parse(address); err == nil && u.Host != "" {
-		return u.Host
+	u, _, err := rest.DefaultServerURL(address, "", schema.GroupVersion{}, false)
+	if err != nil {
+		return ""
 	}
-	return address
+	return u.Host
 }
 
 // IsVersion reports whether a word is an API version, such as v1beta2.

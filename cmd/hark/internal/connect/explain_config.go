@@ -7,6 +7,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/connection"
 )
 
 // flagMistakes lists the configuration errors that are caused by a flag, with
@@ -30,6 +31,10 @@ func explainConfigError(env *cmdutil.Env, f *cmdutil.Failure, err *ConfigError) 
 	f.Message = "error: " + err.Error()
 	f.Try = env.Say(text.TryContexts, "flags", env.KubeconfigFlag)
 
+	if errors.Is(err, connection.ErrContents) {
+		f.Try = env.Say(text.TryPathOfContents)
+		return
+	}
 	for _, mistake := range flagMistakes {
 		if strings.Contains(err.Error(), mistake.part) {
 			f.Code = cmdutil.ExitUsage

@@ -3,11 +3,14 @@ package connect
 import (
 	"net/url"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
@@ -54,6 +57,29 @@ func KubeconfigFlag(flags *pflag.FlagSet) string {
 	return formatFlag(flags, clientcmd.RecommendedConfigPathFlag)
 }
 
+// CommandLine returns the command that calls hark with args, quoted for a shell.
+// Credentials in hark's own flags become placeholders, as in KubectlFlags.
+func CommandLine(env *cmdutil.Env, args []string) string {
+	line := env.ProgramName
+	for i, word := range args {
+		flag, value, hasValue := strings.Cut(word, "=")
+		switch {
+		case slices.Contains(args[:i], "--"):
+			line += " " + console.Quote(word) // it belongs to the user's program
+		case hasValue && isFlag(flag):
+			line += " " + flag + "=" + formatFlagValue(strings.TrimLeft(flag, "-"), value)
+		case i > 0 && isFlag(args[i-1]):
+			line += " " + formatFlagValue(strings.TrimLeft(args[i-1], "-"), word)
+		default:
+			line += " " + console.Quote(word)
+		}
+	}
+	return line
+}
+
+// isFlag reports whether a word is the name of a flag, with its dashes.
+var isFlag = regexp.MustCompile(`^--?[a-z][a-z-]*$`).MatchString
+
 // formatFlag returns a flag with its values, or "" if the user has not set it.
 func formatFlag(flags *pflag.FlagSet, name string) string {
 	flag := flags.Lookup(name)
@@ -82,11 +108,11 @@ func formatFlagValue(name, value string) string {
 	switch name {
 	case clientcmd.FlagBearerToken:
 		return "TOKEN"
-	case clientcmd.FlagAPIServer:
+	case clientcmd.FlagAPIServer, "s", clientcmd.FlagProxyURL:
 		return console.Quote(serverWithoutCredentials(value))
 	case clientcmd.RecommendedConfigPathFlag,
 		clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile:
-		if isPipeOrStdin(value) {
+		if !isRepeatablePath(value) {
 			return "PATH"
 		}
 		return console.QuotePath(value)
@@ -117,10 +143,10 @@ func serverWithoutCredentials(address string) string {
 	return u.String()
 }
 
-// isPipeOrStdin reports whether path names input that only this process gets,
-// as in --kubeconfig <(cmd).
-func isPipeOrStdin(path string) bool {
+// isRepeatablePath reports whether another command could read path too. That is
+// false for input that only this process gets, as in --kubeconfig <(cmd), and for
+// what is no file at all, such as a key in place of its path.
+func isRepeatablePath(path string) bool {
 	info, err := os.Stat(path)
-	isPipe := err == nil && info.Mode()&os.ModeNamedPipe != 0
-	return isPipe || path == "/dev/stdin"
+	return err == nil && info.Mode()&os.ModeNamedPipe == 0 && path != "/dev/stdin"
 }

@@ -34,7 +34,7 @@ type ServerError struct {
 	limit time.Duration // the time limit to report if Err is ErrNoAnswer
 }
 
-func (e *ServerError) Error() string { return e.Host + ": " + e.Err.Error() }
+func (e *ServerError) Error() string { return hostOf(e.Host) + ": " + e.Err.Error() }
 
 func (e *ServerError) Unwrap() error { return e.Err }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/process"
@@ -55,7 +56,7 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 			break
 		}
 	}
-	return env.CommandLine(slices.Concat(typed, []string{"--"}, program)), found
+	return connect.CommandLine(env, slices.Concat(typed, []string{"--"}, program)), found
 }
 
 // isProgram reports whether a word is more likely a program than the name of an

@@ -9,6 +9,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/connection"
 )
 
 // The file of "hark run --state" keeps failures from one process to the next.
@@ -60,9 +61,7 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 
 	if state.Scope != nil {
 		if what, kept, asked := state.Scope.Difference(scope); what != "" {
-			message := r.env.Say(text.StateOfOtherCommand, "file", path, "what", what,
-				"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
-			return cmdutil.NewFailure(message,
+			return cmdutil.NewFailure(r.describeOtherScope(what, kept, asked),
 				r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
 		}
 	}
@@ -78,6 +77,20 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 		return r.stateError(err)
 	}
 	return nil
+}
+
+// describeOtherScope words a result of Scope.Difference, without the credentials
+// that the address of a cluster may have.
+func (r *Runner) describeOtherScope(what, kept, asked string) string {
+	if what == "cluster" {
+		kept = connection.RedactAddress(kept)
+		asked = connection.RedactAddress(asked)
+	}
+	if kept == asked {
+		return r.env.Say(text.StateOfOtherLogin, "file", r.flags.State, "server", kept)
+	}
+	return r.env.Say(text.StateOfOtherCommand, "file", r.flags.State, "what", what,
+		"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
 }
 
 // stateError adds advice to an error of the state file.

@@ -45,6 +45,9 @@ var (
 	TryCertificatePaths = message(
 		"paths of files that exist, for --certificate-authority, --client-certificate and --client-key and for those in the kubeconfig",
 		"检查 --certificate-authority、--client-certificate、--client-key 以及 kubeconfig 中的路径，文件必须存在")
+	TryPathOfContents = message(
+		"save the contents in a file, and give its path instead",
+		"这里应为文件的路径：请先把内容存成文件，再指定它的路径")
 )
 
 // Hints for an invalid connection flag.
@@ -91,6 +94,7 @@ var ConfigPlaces = []Message{
 	message(" (does not exist)", "（不存在）"),
 	message(" (cannot be read)", "（无法读取）"),
 	message(" (names no cluster)", "（没有写明集群）"),
+	message(" (must be the path of a file, but looks like its contents)", "（应为文件的路径，但看起来是文件的内容）"),
 	message("default file ", "默认文件 "),
 	message("in-cluster service account (not in a pod)", "集群内的 service account（不在 Pod 中）"),
 }

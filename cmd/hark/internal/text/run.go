@@ -129,6 +129,9 @@ var (
 	StateOfOtherCommand = message(
 		"--state {file} belongs to a command for other objects: {what} {kept}, not {asked}",
 		"--state {file} 属于处理其他对象的命令：{what} 是 {kept}，不是 {asked}")
+	StateOfOtherLogin = message(
+		"--state {file} was written for the cluster {server} with other credentials in its address",
+		"--state {file} 记录的集群也是 {server}，但地址里的凭据与这次的不同")
 	TryOtherState = message(
 		"another file, or rm {file} to forget what is parked",
 		"换一个文件；或 rm {file}，清除搁置记录")

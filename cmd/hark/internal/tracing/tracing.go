@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	spans "github.com/gocampus/hark/observe/tracing"
@@ -80,7 +81,8 @@ func tracesEndpoint(getenv func(string) string) string {
 func newHTTPExporter(ctx context.Context, endpoint string) (sdk.SpanExporter, error) {
 	if u, err := url.Parse(endpoint); err != nil || u.Host == "" {
 		return nil, fmt.Errorf(
-			"the endpoint must be a URL such as http://localhost:4318, not %q", endpoint)
+			"the endpoint must be a URL such as http://localhost:4318, not %q",
+			connection.RedactAddress(endpoint))
 	}
 	return otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(endpoint))
 }

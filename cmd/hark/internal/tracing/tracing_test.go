@@ -68,7 +68,11 @@ func TestObserver_sendsASpanForEachRun(t *testing.T) {
 func TestObserver_reportsAWrongEndpointOnce(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
-	for to, want := range map[string]string{server.URL: "404", "localhost:4318": "must be a URL"} {
+	for to, want := range map[string]string{
+		server.URL:                   "404",
+		"localhost:4318":             "must be a URL",
+		"ann:hunter2@localhost:4318": `not "REDACTED@localhost:4318"`,
+	} {
 		if _, failures := traceOne(
 			t.Context(), "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", to,
 		); len(failures) != 1 || !strings.Contains(failures[0].Error(), want) {

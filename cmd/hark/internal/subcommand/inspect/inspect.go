@@ -23,6 +23,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/connection"
 	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/display/dashapi"
 )
@@ -83,7 +84,7 @@ func newDashReader(env *cmdutil.Env, cmd *cobra.Command, args []string) (*dashRe
 	base, err := url.Parse(addr)
 	if err != nil || !isHTTP(base) {
 		return nil, cmdutil.UsageError(
-			env.Say(text.BadDashURL, "addr", args[0]),
+			env.Say(text.BadDashURL, "addr", connection.RedactAddress(args[0])),
 			env.Say(text.TryDashAddr, "command", cmd.CommandPath()))
 	}
 

@@ -1,0 +1,125 @@
+package root
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gocampus/hark/cmd/hark/internal/engine"
+	"github.com/gocampus/hark/harktest"
+)
+
+// These are the contents of files, which a user may give in place of a path.
+var (
+	keyContents        = "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----"
+	kubeconfigContents = []string{
+		"users:\n- name: u\n  user:\n    token: hunter2",
+		`{"users":[{"name":"u","user":{"token":"hunter2"}}]}`,
+		"users: [{name: u, user: {token: " + strings.Repeat("hunter2", 50) + "}}]",
+	}
+)
+
+// expectNoCredential checks that a command has printed want, and not hunter2.
+func expectNoCredential(t *testing.T, got invocation, want string) {
+	t.Helper()
+	if all := got.String(); !strings.Contains(all, want) || strings.Contains(all, "hunter2") {
+		t.Errorf("want %q and no credential in\n%s", want, all)
+	}
+}
+
+func TestErrors_hideAKubeconfigInPlaceOfItsPath(t *testing.T) {
+	for lang, want := range map[string]string{"en": "must be the path of a file", "zh": "应为文件的路径"} {
+		for _, contents := range kubeconfigContents {
+			home(t)
+			got := run(t.Context(), nil, "hark", "watch", "pods", "--lang", lang, "--kubeconfig", contents)
+			expectNoCredential(t, got, want)
+
+			t.Setenv("KUBECONFIG", contents)
+			got = run(t.Context(), nil, "hark", "watch", "pods", "--lang", lang)
+			expectNoCredential(t, got, want)
+			expectNoCredential(t, got, "$KUBECONFIG")
+		}
+	}
+}
+
+func TestErrors_hideAKeyInPlaceOfItsPath(t *testing.T) {
+	certificate := filepath.Join(home(t), "certificate")
+	write(t, certificate, "x")
+	watch := []string{"hark", "watch", "pods", "-s", "https://server.test", "--client-certificate", certificate}
+
+	for _, flag := range []string{"--client-key", "--client-certificate", "--certificate-authority"} {
+		for _, contents := range append([]string{keyContents}, kubeconfigContents...) {
+			got := run(t.Context(), nil, slices.Concat(watch, []string{flag, contents})...)
+			expectNoCredential(t, got, "must be the path of a file")
+		}
+	}
+}
+
+// Without a certificate, client-go ignores the key, so there is no error.
+func TestManifest_hidesAKeyInPlaceOfItsPath(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"--client-key", keyContents, "cm", "--image", "i", "--", "./x")
+	expectNoCredential(t, got, "kind: Deployment")
+	expectNoCredential(t, got, "--client-key PATH")
+}
+
+func TestErrors_hideTheLoginInAnAddress(t *testing.T) {
+	home(t)
+	address := "127.0.0.1:" + closedPort(t)
+
+	for args, want := range map[string]string{
+		"watch pods -s ann:hunter2@" + address:        "the server " + address + " was refused",
+		"watch pods -s hunter2@" + address:            "the server " + address + " was refused",
+		"watch pods -s " + address + "?token=hunter2": "the server " + address + " was refused",
+		"watch pods -s https://ann:hunter2@server:x":  "https://REDACTED@server:x",
+		"inspect ann:hunter2@dashboard:x":             "REDACTED@dashboard:x",
+		"inspect http://dashboard:x/#token=hunter2":   "http://dashboard:x/",
+	} {
+		got := run(t.Context(), nil, strings.Fields("hark "+args)...)
+		expectNoCredential(t, got, want)
+	}
+}
+
+func TestHints_correctTheCommandLineWithoutItsCredentials(t *testing.T) {
+	home(t)
+	for want, flags := range map[string][]string{
+		"--token TOKEN":                      {"--token", "hunter2"},
+		"--token=TOKEN":                      {"--token=hunter2"},
+		"-s https://USER:PASSWORD@a":         {"-s", "https://ann:hunter2@a"},
+		"--server=URL":                       {"--server=ann:hunter2@a"},
+		"--proxy-url http://USER:PASSWORD@a": {"--proxy-url", "http://ann:hunter2@a"},
+		"--client-key PATH":                  {"--client-key", keyContents},
+		"--kubeconfig=PATH":                  {"--kubeconfig=" + kubeconfigContents[0]},
+		"-l 'a=b' --as=bob":                  {"-l", "a=b", "--as=bob"},
+	} {
+		// The flags of the program are not hark's, and stay as they are.
+		args := slices.Concat([]string{"hark", "run", "pods"}, flags, []string{"./x", "-s", "a@b"})
+		expectNoCredential(t, run(t.Context(), nil, args...), "try: hark run pods "+want+" -- ./x -s a@b\n")
+	}
+}
+
+func TestRun_hidesTheLoginOfTheServerInAStateFile(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	path := filepath.Join(t.TempDir(), "state")
+	withLogin := func(login string) string {
+		return strings.Replace(c.Config().Host, "://", "://"+login+"@", 1)
+	}
+	runOn := func(server string) invocation {
+		return run(t.Context(), nil, "hark", "run", "cm", "--kubeconfig", c.kubeconfig, "-s", server,
+			"--state", path, "--once", "--", os.Args[0])
+	}
+
+	// The file has the whole address, as it always had, and fits only that.
+	first := withLogin("ann:hunter2")
+	expectNoCredential(t, runOn(first), "exit 0")
+	expectNoCredential(t, runOn(first), "exit 0")
+	if state, err := engine.ReadState(path); err != nil || state.Scope.Cluster != first {
+		t.Errorf("the state is %+v, %v; want the cluster %s", state, err, first)
+	}
+
+	expectNoCredential(t, runOn(c.Config().Host), `cluster "`+withLogin("REDACTED")+`", not`)
+	expectNoCredential(t, runOn(withLogin("bob:hunter2")), "with other credentials in its address")
+}
