@@ -87,7 +87,9 @@ func (q *Query) Candidates(i *factory.Shared) iter.Seq[*wire.Object] {
 	return i.Candidates(q.Namespace, q.Owner, terms, q.Selectors...)
 }
 
-// clone returns a copy that shares no memory with the caller of List.
+// clone returns a copy that the caller of List can no longer change. Its selectors
+// still share their strings with the caller's, so they can keep alive the object
+// that those came from, which size does not count.
 func (q *Query) clone() *Query {
 	c := &Query{Namespace: strings.Clone(q.Namespace), Owner: strings.Clone(q.Owner)}
 	for _, selector := range q.Selectors {
