@@ -200,7 +200,7 @@ func expectNoCredential(t *testing.T, err error, want string) {
 func base64Of(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 
 // longSecret is too long for the name of a file.
-var longSecret = strings.Repeat("hunter2", 50)
+var longSecret = strings.Repeat("hunter2Key", 40)
 
 func TestLoadConfig_hidesAKubeconfigInPlaceOfItsPath(t *testing.T) {
 	yaml := strings.ReplaceAll(kubeconfigText, "secret", "hunter2")
@@ -232,7 +232,7 @@ func TestLoadConfig_hidesAKubeconfigInPlaceOfItsPath(t *testing.T) {
 func TestLoadConfig_stillShowsAMistypedPath(t *testing.T) {
 	home := isolate(t)
 	for _, name := range []string{
-		"my config", `"config"`, "config\n", "配置", strings.Repeat("0a", 32), strings.Repeat("deep/", 40) + "x",
+		"my config", `"config"`, "config\n", "配置", strings.Repeat("0a", 64), strings.Repeat("deep/", 40) + "x",
 	} {
 		path := filepath.Join(home, name)
 		_, _, err := LoadConfig(ConfigOptions{Kubeconfig: path})
@@ -244,13 +244,33 @@ func TestLoadConfig_stillShowsAMistypedPath(t *testing.T) {
 	}
 }
 
+func TestLoadConfig_blamesContentsForNoOtherError(t *testing.T) {
+	home := isolate(t)
+	path := write(t, filepath.Join(home, "config"), kubeconfigText)
+	for _, stray := range []string{" other", " /other", "users: []"} {
+		t.Setenv("KUBECONFIG", path+string(filepath.ListSeparator)+stray)
+		_, _, err := LoadConfig(ConfigOptions{Context: "three"})
+		expectNoCredential(t, err, `context "three" does not exist`)
+	}
+
+	// For a duplicate name, client-go quotes all users with their tokens.
+	write(t, path, "users: [{name: u, user: {token: "+longSecret+"}}, {name: u}]")
+	_, _, err := LoadConfig(ConfigOptions{Kubeconfig: path})
+	expectNoCredential(t, err, `duplicate name "u"`)
+	if strings.Contains(err.Error(), "must be the path") {
+		t.Errorf("the error blames a path: %v", err)
+	}
+}
+
 func TestLoadConfigAndNew_hideAKeyOrTokenInPlaceOfItsPath(t *testing.T) {
 	const pem = "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----"
 	const want = "must be the path of a file"
 	home := isolate(t)
 	certificate := write(t, filepath.Join(home, "certificate"), "x")
 
-	for _, contents := range []string{pem, base64Of(longSecret), "hunter2." + longSecret + ".hunter2"} {
+	for _, contents := range []string{
+		pem, base64Of(longSecret), "hunter2." + longSecret, "eyJhbGciOiJIUzI1NiJ9.e30.hunter2",
+	} {
 		for _, user := range []string{"client-certificate: certificate, client-key: ", "tokenFile: "} {
 			text := strings.ReplaceAll(kubeconfigText, "token: secret", user+strconv.Quote(contents))
 			_, _, err := LoadConfig(ConfigOptions{Kubeconfig: write(t, filepath.Join(home, "config"), text)})

@@ -4,24 +4,30 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 )
 
 // This file keeps credentials out of the errors about a configuration. Whether a
-// path is really the contents of a file can only be guessed, so the guess changes
-// nothing but the words of an error that has occurred anyway.
+// path is really the contents of a file can only be guessed, so the guess never
+// rejects a configuration. It only replaces an error that has occurred anyway.
 
-// ErrContents takes the place of a path in an error. The tool translates its text.
+// ErrContents says what is wrong with a path that an error leaves out. Its text is
+// repeated in the tool's text.ConfigPlaces.
 var ErrContents = errors.New("must be the path of a file, but looks like its contents")
 
 var (
-	// documentMark matches YAML, JSON, and any other text of several lines.
-	documentMark = regexp.MustCompile(`: |":|\n.`)
+	// documentMark matches YAML, JSON and other text of several lines, but no list of
+	// paths with a stray space or newline.
+	documentMark = regexp.MustCompile(`(: |\n)[^/~.\n]|":`)
 
-	// contentsStart matches the first word of a PEM block, of a token or other text
-	// in base64, or of a kubeconfig's entries. Unlike documentMark, it is safe to use
-	// on a whole message. A SHA-256 in a path has only 64 digits.
-	contentsStart = regexp.MustCompile(`[^ ]*(-----BEGIN|[A-Za-z0-9+\n]{66}|(clusters|users)"?:\s*[-[])`)
+	// contentsStart matches the first word of a PEM block, a JWT, other long text in
+	// base64, or a kubeconfig's entries. Unlike documentMark, it is safe to use on a
+	// whole message. The capital letter spares hexadecimal hashes in paths.
+	contentsStart = regexp.MustCompile(
+		`[^ ]*(-----BEGIN|eyJ\w{16}|[A-Z][A-Za-z0-9+\n]{65}|(clusters|users)"?:\s*[-[])`)
 
 	// A password may have any character, so the login ends at the last @.
 	addressLogin = regexp.MustCompile(`(?s)^(\w+://)?.*@`)
@@ -38,28 +44,38 @@ func IsContents(path string) bool {
 // RedactLoadError is like RedactContents, for an error of client-go's loader.
 // kubeconfig is the path that the loader was given, or "".
 func RedactLoadError(err error, kubeconfig string) error {
-	name := "kubeconfig"
-	if kubeconfig == "" {
-		name = "$KUBECONFIG"
-		kubeconfig = os.Getenv("KUBECONFIG")
+	if IsContents(kubeconfig) {
+		return fmt.Errorf("kubeconfig (%w)", ErrContents)
+	}
+	if kubeconfig != "" {
+		return RedactContents(err)
 	}
 
-	// client-go splits the variable at each colon, and may quote any of the parts.
-	if IsContents(kubeconfig) {
-		return fmt.Errorf("%s (%w)", name, ErrContents)
+	// client-go splits the variable at each colon. It ignores the parts that do not
+	// exist, but quotes those that are too long for the name of a file.
+	variable := os.Getenv("KUBECONFIG")
+	isQuoted := func(part string) bool { return strings.Contains(err.Error(), `"`+part+`"`) }
+	if IsContents(variable) && slices.ContainsFunc(filepath.SplitList(variable), isQuoted) {
+		return fmt.Errorf("$KUBECONFIG (%w)", ErrContents)
 	}
 	return RedactContents(err)
 }
 
-// RedactContents returns err, unless that quotes a key or token that was given in
-// place of its path. It then keeps only the text before that, which names the
-// setting, and wraps ErrContents instead of err.
+// RedactContents returns err, unless that quotes a key or token. It then keeps only
+// the text before that, and wraps ErrContents if the credential was taken for a path.
 func RedactContents(err error) error {
 	message := err.Error()
-	if at := contentsStart.FindStringIndex(message); at != nil {
-		return fmt.Errorf("%s(%w)", message[:at[0]], ErrContents)
+	at := contentsStart.FindStringIndex(message)
+	if at == nil {
+		return err
 	}
-	return err
+
+	// client-go does not always wrap the fs.PathError, so only its text is left.
+	redacted := message[:at[0]] + "REDACTED"
+	if strings.Contains(message, "open ") {
+		return fmt.Errorf("%s (%w)", redacted, ErrContents)
+	}
+	return errors.New(redacted)
 }
 
 // RedactAddress hides the login, query and fragment of an address as a user has

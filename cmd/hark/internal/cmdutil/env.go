@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -204,6 +205,16 @@ func (env *Env) WritePrivate(content []byte) (path string, err error) {
 func (env *Env) tempDirFailure(err error) error {
 	try := env.Say(text.TryWritableTempDir, "folder", os.TempDir(), "command", env.CommandPath)
 	return NewFailure(err.Error(), try, err)
+}
+
+// CommandLine returns the command that calls hark with args, quoted for a
+// shell.
+func (env *Env) CommandLine(args []string) string {
+	line := env.ProgramName
+	for _, word := range args {
+		line += " " + console.Quote(word)
+	}
+	return line
 }
 
 // Serve serves HTTP in the background until stop is called. It drops clients

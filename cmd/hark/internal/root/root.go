@@ -126,7 +126,7 @@ func rejectUnknownCommand(env *cmdutil.Env, parent *cobra.Command, args []string
 		// Suggest the whole command line, with the mistyped word corrected.
 		typed := slices.Clone(env.Arguments)
 		typed[slices.Index(typed, args[0])] = alike[0]
-		return cmdutil.UsageError(message, connect.CommandLine(env, typed))
+		return cmdutil.UsageError(message, env.CommandLine(typed))
 	}
 	return cmdutil.UsageError(message, env.TryHelp(parent))
 }
