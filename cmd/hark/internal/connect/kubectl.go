@@ -3,14 +3,11 @@ package connect
 import (
 	"net/url"
 	"os"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/console"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
@@ -57,28 +54,19 @@ func KubeconfigFlag(flags *pflag.FlagSet) string {
 	return formatFlag(flags, clientcmd.RecommendedConfigPathFlag)
 }
 
-// CommandLine returns the command that calls hark with args, quoted for a shell.
-// Credentials in hark's own flags become placeholders, as in KubectlFlags.
-func CommandLine(env *cmdutil.Env, args []string) string {
-	line := env.ProgramName
-	for i, word := range args {
-		flag, value, hasValue := strings.Cut(word, "=")
-		switch {
-		case slices.Contains(args[:i], "--"):
-			line += " " + console.Quote(word) // it belongs to the user's program
-		case hasValue && isFlag(flag):
-			line += " " + flag + "=" + formatFlagValue(strings.TrimLeft(flag, "-"), value)
-		case i > 0 && isFlag(args[i-1]):
-			line += " " + formatFlagValue(strings.TrimLeft(args[i-1], "-"), word)
-		default:
-			line += " " + console.Quote(word)
+// MayHoldCredential reports whether a flag has a value that KubectlFlags would
+// replace by a placeholder. A hint must then not repeat the command line.
+func MayHoldCredential(flags *pflag.FlagSet) (found bool) {
+	flags.Visit(func(flag *pflag.Flag) {
+		value := flag.Value.String()
+		shown := formatFlagValue(flag.Name, value)
+		isRepeated := shown == console.Quote(value) || shown == console.QuotePath(value)
+		if value != "" && !isRepeated {
+			found = true
 		}
-	}
-	return line
+	})
+	return found
 }
-
-// isFlag reports whether a word is the name of a flag, with its dashes.
-var isFlag = regexp.MustCompile(`^--?[a-z][a-z-]*$`).MatchString
 
 // formatFlag returns a flag with its values, or "" if the user has not set it.
 func formatFlag(flags *pflag.FlagSet, name string) string {
@@ -108,7 +96,7 @@ func formatFlagValue(name, value string) string {
 	switch name {
 	case clientcmd.FlagBearerToken:
 		return "TOKEN"
-	case clientcmd.FlagAPIServer, "s", clientcmd.FlagProxyURL:
+	case clientcmd.FlagAPIServer, clientcmd.FlagProxyURL:
 		return console.Quote(serverWithoutCredentials(value))
 	case clientcmd.RecommendedConfigPathFlag,
 		clientcmd.FlagCAFile, clientcmd.FlagCertFile, clientcmd.FlagKeyFile:

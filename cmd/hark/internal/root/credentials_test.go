@@ -66,6 +66,13 @@ func TestManifest_hidesAKeyInPlaceOfItsPath(t *testing.T) {
 	expectNoCredential(t, got, "--client-key PATH")
 }
 
+func TestManifest_hidesAScriptInPlaceOfItsPath(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
+		"--script", "#!/bin/sh\nTOKEN=hunter2", "cm", "--image", "i", "--", "./x")
+	expectNoCredential(t, got, "--script must be the path of a file")
+}
+
 func TestErrors_hideTheLoginInAnAddress(t *testing.T) {
 	home(t)
 	address := "127.0.0.1:" + closedPort(t)
@@ -83,22 +90,25 @@ func TestErrors_hideTheLoginInAnAddress(t *testing.T) {
 	}
 }
 
-func TestHints_correctTheCommandLineWithoutItsCredentials(t *testing.T) {
+func TestHints_repeatNoCommandLineWithACredential(t *testing.T) {
 	home(t)
-	for want, flags := range map[string][]string{
-		"--token TOKEN":                      {"--token", "hunter2"},
-		"--token=TOKEN":                      {"--token=hunter2"},
-		"-s https://USER:PASSWORD@a":         {"-s", "https://ann:hunter2@a"},
-		"--server=URL":                       {"--server=ann:hunter2@a"},
-		"--proxy-url http://USER:PASSWORD@a": {"--proxy-url", "http://ann:hunter2@a"},
-		"--client-key PATH":                  {"--client-key", keyContents},
-		"--kubeconfig=PATH":                  {"--kubeconfig=" + kubeconfigContents[0]},
-		"-l 'a=b' --as=bob":                  {"-l", "a=b", "--as=bob"},
-	} {
-		// The flags of the program are not hark's, and stay as they are.
-		args := slices.Concat([]string{"hark", "run", "pods"}, flags, []string{"./x", "-s", "a@b"})
-		expectNoCredential(t, run(t.Context(), nil, args...), "try: hark run pods "+want+" -- ./x -s a@b\n")
+	hintFor := func(flags ...string) invocation {
+		return run(t.Context(), nil, slices.Concat([]string{"hark", "run", "pods"}, flags, []string{"./x"})...)
 	}
+
+	for _, flags := range [][]string{
+		{"--token", "hunter2"},
+		{"-shttps://ann:hunter2@a"},
+		{"--server=ann:hunter2@a"},
+		{"--proxy-url", "http://ann:hunter2@a"},
+		{"--client-key", keyContents},
+		{"--kubeconfig", "token:", "hunter2"}, // contents without quotes
+	} {
+		expectNoCredential(t, hintFor(flags...), "-- CMD")
+	}
+
+	got := hintFor("-s", "https://a", "--kubeconfig", "", "--as", "ann@a")
+	expectNoCredential(t, got, "try: hark run pods -s https://a --kubeconfig '' --as ann@a -- ./x\n")
 }
 
 func TestRun_hidesTheLoginOfTheServerInAStateFile(t *testing.T) {

@@ -32,7 +32,7 @@ func NoProgramError(env *cmdutil.Env, cmd *cobra.Command) error {
 
 // SuggestDashes returns the typed command with "--" before the first word that
 // looks like a program. If there is none, found is false, and the line ends
-// with an example.
+// with an example. If the command may hold a credential, line is the usage line.
 func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found bool) {
 	typed := env.Arguments
 	program := []string{"./script.sh"}
@@ -56,7 +56,11 @@ func SuggestDashes(env *cmdutil.Env, cmd *cobra.Command) (line string, found boo
 			break
 		}
 	}
-	return connect.CommandLine(env, slices.Concat(typed, []string{"--"}, program)), found
+
+	if connect.MayHoldCredential(cmd.Flags()) {
+		return cmd.UseLine(), found
+	}
+	return env.CommandLine(slices.Concat(typed, []string{"--"}, program)), found
 }
 
 // isProgram reports whether a word is more likely a program than the name of an

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/client/connection"
 )
 
 // This file implements the flag --script of "hark manifest". It ships local
@@ -42,6 +43,9 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		content, err := os.ReadFile(path)
 		stopNotice()
 		if err != nil {
+			if connection.IsContents(path) {
+				return nil, fmt.Errorf("--script %w", connection.ErrContents)
+			}
 			return nil, fmt.Errorf("--script: %w", err)
 		}
 
