@@ -71,7 +71,7 @@ type reconnectState struct {
 	watchMoves int // see Status.WatchMoves
 }
 
-// These make the warning for an Elector that HasConnectionPool.
+// This warning is logged when an election starts with a connection pool.
 const (
 	poolMessage = "client-go's connection pool is on, so a leader may stop working " +
 		"for as long as one API server is faulty"

@@ -51,8 +51,8 @@ func RedactLoadError(err error, kubeconfig string) error {
 		return RedactContents(err)
 	}
 
-	// client-go splits the variable at each colon. It ignores the parts that do not
-	// exist, but quotes those that are too long for the name of a file.
+	// client-go splits the variable at each colon. It ignores a part that names no
+	// file, unless the part is too long for a file name. Its error then quotes it.
 	variable := os.Getenv("KUBECONFIG")
 	isQuoted := func(part string) bool { return strings.Contains(err.Error(), `"`+part+`"`) }
 	if IsContents(variable) && slices.ContainsFunc(filepath.SplitList(variable), isQuoted) {

@@ -40,7 +40,8 @@ func fieldsStatus(o map[string]any) string {
 	return strings.Join(fields, " ")
 }
 
-// showsField reports whether the name of a field lets it be on the line.
+// showsField reports whether a field belongs on the line, judging by its name and
+// type. formatScalar checks the value itself.
 func showsField(name string, value any) bool {
 	if !isShortText(name) || needsQuotes(name) {
 		return false
