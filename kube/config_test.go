@@ -244,6 +244,29 @@ func TestLoadConfig_stillShowsAMistypedPath(t *testing.T) {
 	}
 }
 
+func TestLoadConfig_reportsAMissingFileInATestsFolder(t *testing.T) {
+	// T.TempDir uses up to 64 characters of the test's name, and up to 10 digits.
+	folder := "Test" + strings.Repeat("x", 60) + "1234567890"
+	path := filepath.Join(isolate(t), folder, "001", "config")
+
+	_, _, err := LoadConfig(ConfigOptions{Kubeconfig: path})
+	expectNoCredential(t, err, path)
+	if !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%v is not os.ErrNotExist", err)
+	}
+}
+
+func TestLoadConfig_hidesWrappedBase64(t *testing.T) {
+	// The command base64 wraps after 57 bytes, which make 76 characters. A shell
+	// may replace the newlines with spaces.
+	line := base64Of(("apiVersion: v1 " + longSecret)[:57])
+	isolate(t)
+	for _, separator := range []string{"\n", " "} {
+		_, _, err := LoadConfig(ConfigOptions{Kubeconfig: line + separator + line})
+		expectNoCredential(t, err, "kubeconfig (must be the path of a file")
+	}
+}
+
 func TestLoadConfig_blamesContentsForNoOtherError(t *testing.T) {
 	home := isolate(t)
 	path := write(t, filepath.Join(home, "config"), kubeconfigText)

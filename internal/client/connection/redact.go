@@ -25,9 +25,11 @@ var (
 
 	// contentsStart matches the first word of a PEM block, a JWT, other long text in
 	// base64, or a kubeconfig's entries. Unlike documentMark, it is safe to use on a
-	// whole message. The capital letter spares hexadecimal hashes in paths.
+	// whole message. The capital letter spares hexadecimal hashes in paths. It takes
+	// 75 characters, because a folder of testing.T.TempDir has up to 74, and a line of
+	// wrapped base64 has 76.
 	contentsStart = regexp.MustCompile(
-		`[^ ]*(-----BEGIN|eyJ\w{16}|[A-Z][A-Za-z0-9+\n]{65}|(clusters|users)"?:\s*[-[])`)
+		`[^ ]*(-----BEGIN|eyJ\w{16}|[A-Z][A-Za-z0-9+\n]{74}|(clusters|users)"?:\s*[-[])`)
 
 	// A password may have any character, so the login ends at the last @.
 	addressLogin = regexp.MustCompile(`(?s)^(\w+://)?.*@`)
