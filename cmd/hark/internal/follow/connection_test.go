@@ -205,6 +205,8 @@ func TestFieldSelector_addsTheName(t *testing.T) {
 		{"a=b", "", "a=b"},
 		{"", "tmp", "metadata.name=tmp"},
 		{"a=b", "tmp", "metadata.name=tmp,a=b"},
+		{"", "x=y", `metadata.name=x\=y`},
+		{"a=b", `x\y`, `metadata.name=x\\y,a=b`},
 	} {
 		if got := fieldSelector(tc[0], tc[1]); got != tc[2] {
 			t.Errorf("fieldSelector(%q, %q) = %q; want %q", tc[0], tc[1], got, tc[2])

@@ -41,13 +41,16 @@ func (s Selection) SourceOptions() listwatch.Options {
 // fieldSelector returns selector with a requirement for the object's name
 // added. Either may be empty.
 func fieldSelector(selector, name string) string {
-	switch {
-	case name == "":
+	if name == "" {
 		return selector
-	case selector == "":
-		return "metadata.name=" + name
 	}
-	return "metadata.name=" + name + "," + selector
+
+	// Some names, such as those of Roles, may have characters that need escaping.
+	byName := fields.OneTermEqualSelector("metadata.name", name).String()
+	if selector == "" {
+		return byName
+	}
+	return byName + "," + selector
 }
 
 // Selections holds the selections that a command watches, by kube.Kind.String.
