@@ -34,15 +34,18 @@ func init() {
 	}
 }
 
-// programConfig loads the current content of the kubeconfig whose path the role
-// "kubeconfig-path" has printed.
-func programConfig(t *testing.T, hark *live) (config *rest.Config, namespace string) {
+// programConfigPath waits for the path that the role "kubeconfig-path" prints.
+func programConfigPath(t *testing.T, hark *live) string {
 	t.Helper()
 	hark.prints(">\n")
-	path := regexp.MustCompile(`<(.*)>`).FindStringSubmatch(hark.out.String())[1]
+	return regexp.MustCompile(`<(.*)>`).FindStringSubmatch(hark.out.String())[1]
+}
 
+// programConfig loads the current content of the program's kubeconfig.
+func programConfig(t *testing.T, hark *live) (config *rest.Config, namespace string) {
+	t.Helper()
 	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
-		&clientcmd.ClientConfigLoadingRules{ExplicitPath: path},
+		&clientcmd.ClientConfigLoadingRules{ExplicitPath: programConfigPath(t, hark)},
 		&clientcmd.ConfigOverrides{},
 	)
 	config, err := loader.ClientConfig()
@@ -139,6 +142,30 @@ func TestRun_programGetsNewCredentialsButNoOtherContext(t *testing.T) {
 		}
 		return config.BearerToken == "renewed"
 	})
+}
+
+func TestRun_programGetsNoRefreshTokenThatAppearsLater(t *testing.T) {
+	c := newOIDCCluster(t)
+	c.logIn(validIDToken, "")
+	hark := c.run("namespaces/default", "--", program(t, "kubeconfig-path"))
+	path := programConfigPath(t, hark)
+
+	// A new login without a refresh token is passed on.
+	newer := idToken(2101)
+	c.logIn(newer, "")
+	waitUntil(t, "the new ID token", func() bool { return strings.Contains(read(t, path), newer) })
+
+	// hark writes the program's kubeconfig after each change of the user's. So when
+	// the file is back, hark has seen the refresh token.
+	c.do(os.Remove(path))
+	c.logIn(idToken(2102), firstRefreshToken)
+	waitUntil(t, "the program's kubeconfig", func() bool {
+		_, err := os.Stat(path)
+		return err == nil
+	})
+	if got := read(t, path); strings.Contains(got, firstRefreshToken) || !strings.Contains(got, newer) {
+		t.Errorf("the program has not kept its login:\n%s", got)
+	}
 }
 
 func TestRun_leavesNoCredentialsWhenKilled(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/client-go/rest"
+
 	"github.com/gocampus/hark/cmd/hark/internal/atomicfile"
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
@@ -21,10 +23,15 @@ import (
 // cluster that hark watches. namespace becomes its default namespace. The
 // credentials in the file are renewed until stop is called.
 //
-// No file is written for a dry run, which starts no program.
+// It returns an error for a login with a refresh token. A dry run starts no
+// program, so it accepts any login, and no file is written for it.
 func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(), err error) {
 	if r.flags.DryRun {
 		return func() {}, nil
+	}
+	if hasRefreshToken(c.Resolved) {
+		message := r.env.Say(text.RefreshTokenNotShared)
+		return nil, cmdutil.NewFailure(message, r.env.Say(text.TryOtherLogin), nil)
 	}
 
 	content, err := connect.KubeconfigFor(c.Resolved, c.Overrides.CurrentContext, namespace)
@@ -48,6 +55,13 @@ func (r *Runner) ShareConnection(c *connect.Flags, namespace string) (stop func(
 		cancel()
 		renewing.Wait()
 	}, nil
+}
+
+// hasRefreshToken reports whether config has an OIDC refresh token, which a
+// program must never get. Some issuers accept each one only once, so a program
+// that used its copy would end the login of hark and of the user.
+func hasRefreshToken(config *rest.Config) bool {
+	return config.AuthProvider != nil && config.AuthProvider.Config["refresh-token"] != ""
 }
 
 // writeProgramKubeconfig writes a temporary file, and names it in the program's
@@ -91,8 +105,9 @@ func (r *Runner) syncKubeconfigCredentials(
 		seen = fingerprint
 
 		// Keep the old credentials if the kubeconfig cannot be loaded, or if the
-		// user has switched to another server.
-		if newer, err := c.Loader().ClientConfig(); err == nil && newer.Host == config.Host {
+		// user has switched to another server or to a login with a refresh token.
+		newer, err := c.Loader().ClientConfig()
+		if err == nil && newer.Host == config.Host && !hasRefreshToken(newer) {
 			newer.Impersonate = config.Impersonate
 			config = newer
 		}
