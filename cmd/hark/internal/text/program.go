@@ -89,7 +89,7 @@ var (
 		"TMPDIR=DIR {command}，DIR 中不能含有 {separator}")
 	RefreshTokenNotShared = message(
 		"this OIDC login cannot be passed to programs: they could use up its refresh token, which would log you out",
-		"无法把这个 OIDC 登录传给程序：程序可能用掉其中的 refresh token，导致你的登录失效")
+		"无法把这份 OIDC 登录凭据传给程序：程序可能用掉其中的 refresh token，导致你的登录失效")
 	TryOtherLogin = message(
 		"use a kubeconfig with a credential plugin, such as kubelogin, or with a service account's token",
 		"换一个 kubeconfig，改用凭据插件（例如 kubelogin）或 service account 的 token")
