@@ -19,10 +19,19 @@ type Finalizer[T any] struct {
 
 	// Cleanup is called for an object that is being deleted. Unless SelectedOnly
 	// is set, that happens even if the object no longer matches the selectors.
-	// The controller removes the finalizer when Cleanup returns no error and no
-	// RequeueAfter. Cleanup is retried like Reconcile, and must be idempotent,
-	// because it may be called again after a success. It is required if Name is
-	// set.
+	// Cleanup is retried like Reconcile, and must be idempotent, because it may
+	// be called again after a success. It is required if Name is set.
+	//
+	// The cleanup is complete, and the controller removes the finalizer, when
+	// Cleanup returns a zero Result and no error before its context ends. A
+	// positive RequeueAfter asks for another call. Two other results count as
+	// errors, because work may be left:
+	//
+	//   - A zero Result and no error after the context has ended. So a Cleanup
+	//     that always outlasts Options.Timeout never completes.
+	//   - A negative RequeueAfter, such as time.Until returns for a time that has
+	//     passed. So a Cleanup that keeps its object until a deadline must return
+	//     a zero Result after that deadline.
 	Cleanup Reconcile[T]
 
 	// Needed reports whether an object gets the finalizer, for example because

@@ -53,8 +53,9 @@ type PoolOptions[T comparable] struct {
 // Result is the result of a successful run.
 type Result struct {
 	// RequeueAfter makes the item run again after that time, or earlier if it is
-	// added earlier; 0 or less means that it does not. It is ignored when the run
-	// returns an error.
+	// added earlier. 0 means that it does not, and so does a negative value,
+	// except in hark.Finalizer.Cleanup, where that is an error. RequeueAfter is
+	// ignored when the run returns an error.
 	RequeueAfter time.Duration
 }
 

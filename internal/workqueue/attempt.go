@@ -9,8 +9,9 @@ import (
 // again only when it is added.
 type Result struct {
 	// RequeueAfter makes the item run again after exactly that time, or earlier
-	// if it is added earlier; 0 or less means that it does not. It is ignored
-	// when the run returns an error.
+	// if it is added earlier. To a Pool, 0 or less means that it does not, but
+	// the finalizer refuses a negative value from a cleanup. RequeueAfter is
+	// ignored when the run returns an error.
 	RequeueAfter time.Duration
 }
 

@@ -3,6 +3,7 @@ package finalizer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
@@ -104,13 +105,34 @@ func (f *Finalizer) cleanUp(
 	r.Last = rec.object
 	result, err := f.options.Cleanup(ctx, r)
 	if isComplete(result, err) {
+		err = checkCompletion(ctx, result)
+	}
+	if isComplete(result, err) {
 		rec.cleanup = cleanupDone
 		f.setRecord(r.Key, rec)
 	}
 	return result, err
 }
 
-// isComplete reports whether a call of Cleanup has completed the cleanup.
+// checkCompletion returns an error if a Cleanup that has reported no more work
+// may still have some. A cleanup can safely be repeated, whereas the removal of
+// the finalizer cannot be undone.
+func checkCompletion(ctx context.Context, result workqueue.Result) error {
+	switch {
+	case ctx.Err() != nil:
+		// Many loops just stop when their context ends, without an error.
+		return fmt.Errorf("the clean-up may be incomplete, because its context has ended (%w): "+
+			"if it keeps timing out, raise Timeout, or work in steps with RequeueAfter",
+			context.Cause(ctx))
+	case result.RequeueAfter < 0:
+		// time.Until returns such a value for a time that has just passed.
+		return errors.New("the clean-up has returned a negative RequeueAfter: " +
+			"return a positive one to be called again, or 0 if the clean-up is complete")
+	}
+	return nil
+}
+
+// isComplete reports whether the result of a cleanup says that no work is left.
 func isComplete(result workqueue.Result, err error) bool {
 	return err == nil && result.RequeueAfter <= 0
 }

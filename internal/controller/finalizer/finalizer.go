@@ -59,8 +59,8 @@ type Options struct {
 
 	// Reconcile gets living objects that have the finalizer, or need none.
 	Reconcile controller.Func
-	// Cleanup gets the object in Reconcile.Last. A success without RequeueAfter
-	// completes the cleanup.
+	// Cleanup gets the object in Reconcile.Last. It completes the cleanup by
+	// returning a zero Result and no error before its context ends.
 	Cleanup controller.Func
 	// Validate is called before the finalizer is added. It should return an error
 	// for an object that Cleanup could not handle. The finalizer is then not

@@ -1,0 +1,129 @@
+package finalizer_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// cleanUpInSteps sets a Cleanup that takes a minute in all, and goes on where its
+// last call has stopped. When its context ends, it stops without an error, as
+// client-go's ParallelizeUntil does. It records "cut short" or "complete".
+func (f *finalized) cleanUpInSteps() {
+	var seconds atomic.Int32
+	f.options.Finalizer.Cleanup = func(
+		ctx context.Context, _ *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
+	) (hark.Result, error) {
+		for seconds.Load() < 60 {
+			if ctx.Err() != nil {
+				f.calls.Add("cut short")
+				return hark.Result{}, nil
+			}
+			time.Sleep(time.Second)
+			seconds.Add(1)
+		}
+		f.calls.Add("complete")
+		return hark.Result{}, nil
+	}
+}
+
+// forEachDeletion runs a test for both ways to a cleanup: the finalizer keeps the
+// object, or the object has vanished.
+func forEachDeletion(t *testing.T, test func(t *testing.T, f *finalized, remove func())) {
+	t.Run("terminating", func(t *testing.T) {
+		testFinalizer(t, func(t *testing.T, f *finalized) { test(t, f, f.delete) })
+	})
+	t.Run("vanished", func(t *testing.T) {
+		testFinalizer(t, func(t *testing.T, f *finalized) { test(t, f, f.vanish) })
+	})
+}
+
+// vanish deletes the object despite its finalizer.
+func (f *finalized) vanish() {
+	f.setFinalizers()
+	f.delete()
+}
+
+func TestCleanup_isRepeatedIfItReturnsNilAfterItsTimeout(t *testing.T) {
+	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
+		var log rig.Starts
+		f.logger = log.Logger()
+		f.options.Timeout = 45 * time.Second
+		f.cleanUpInSteps()
+		f.start()
+		f.want("reconcile true", rig.Finalizer)
+
+		remove()
+		f.want("complete, cut short", "gone")
+		if hints := log.Logged("raise Timeout"); len(hints) != 1 {
+			t.Errorf("the log has the hints %q; want one", hints)
+		}
+	})
+}
+
+func TestCleanup_isRepeatedIfItReturnsNilAfterTheLeaseWasLost(t *testing.T) {
+	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
+		f.options.Queue.MaxTries = 1 // the interruption must not count as a try
+		f.cleanUpInSteps()
+		rig.Start(t, hark.New(rig.ElectedManager(t, f.Rig, informer.Namespaces{}), f.options))
+		f.want("reconcile true", rig.Finalizer)
+
+		remove()
+		lift := f.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
+		rig.Settle(15 * time.Second)
+		f.calls.Want(t, "cut short")
+
+		lift()
+		f.want("complete", "gone")
+	})
+}
+
+func TestCleanup_ofAVanishedObjectIsReportedIfAStopCutsItShort(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.cleanUpInSteps()
+		stop := f.start()
+		f.want("reconcile true", rig.Finalizer)
+
+		f.vanish()
+		rig.Settle(1500 * time.Millisecond)
+		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
+			t.Errorf("Run = %v; want %v", err, hark.ErrUnfinished)
+		}
+		f.calls.Want(t, "cut short")
+	})
+}
+
+// time.Until is negative for a time that has just passed.
+func TestCleanup_failsWithANegativeRequeueAfter(t *testing.T) {
+	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
+		var log rig.Starts
+		f.logger = log.Logger()
+		f.options.Queue.Backoff.Base = time.Minute
+		f.cleanup = func() (hark.Result, error) {
+			if len(f.calls.All()) == 1 {
+				return hark.Result{RequeueAfter: -time.Millisecond}, nil
+			}
+			return hark.Result{}, nil
+		}
+		f.start()
+		f.want("reconcile true", rig.Finalizer)
+
+		remove()
+		rig.Settle(30 * time.Second) // half the backoff
+		rig.WantEqual(t, f.calls.All(), []string{"a deleted"})
+		if hints := log.Logged("negative RequeueAfter"); len(hints) != 1 {
+			t.Errorf("the log has the hints %q; want one", hints)
+		}
+		f.want("a deleted, a deleted", "gone")
+	})
+}
