@@ -11,6 +11,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -84,6 +85,41 @@ func TestGrant_interruptsAReconcileWithoutFailingItsKey(t *testing.T) {
 		m.renewLate()
 		m.seen.Want(t, "a present")
 	})
+}
+
+// Many loops, such as client-go's ParallelizeUntil, just stop when their context
+// ends. A leader that exited would repeat their work after its restart.
+func TestGrant_repeatsAReconcileThatSucceedsAfterItsEnd(t *testing.T) {
+	for name, delay := range map[string]time.Duration{
+		"before the renewal": 0,
+		"after the renewal":  time.Minute, // the term has stopped waiting for it
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var outcomes rig.Lines
+				m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{
+					work: func(ctx context.Context, _ hark.Key) error {
+						if sleep.For(ctx, 10*time.Second) != nil {
+							time.Sleep(delay)
+						}
+						return nil
+					},
+					hooks: rig.Hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) {
+						outcomes.Add(fmt.Sprint(r.Outcome, " ", r.Err))
+					}},
+				})
+
+				m.acquire().lose()
+				rig.Settle(30 * time.Second)
+				m.seen.Want(t, "a present")
+
+				m.renewLate()
+				rig.Settle(time.Hour)
+				m.seen.Want(t, "a present")
+				outcomes.Want(t, "succeeded <nil>, succeeded <nil>")
+			})
+		})
+	}
 }
 
 // waitForCancellation returns work that fails when its context ends, and adds

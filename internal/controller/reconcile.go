@@ -113,10 +113,16 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 
 	result, err := c.options.Reconcile(ctx, r)
 
-	// The end of the grant may be what has caused the error, so it counts as an
-	// interruption and not as a failure of the key.
-	if err != nil && !g.valid() {
-		return result, interruptedError(err, g.whyEnded())
+	if !g.valid() {
+		// The end of the grant may be what has caused the error, so it counts as an
+		// interruption and not as a failure of the key.
+		if err != nil {
+			return result, interruptedError(err, g.whyEnded())
+		}
+
+		// Many loops just stop when their context ends, so a success may have left
+		// work undone. A term that resumes would not queue the key by itself.
+		c.enqueueOrDrop(k, telemetry.Cause{}, routine)
 	}
 	return result, c.requeueAfterReads(r, err)
 }
