@@ -18,7 +18,7 @@ var ErrNotWorking = telemetry.ErrNotWorking
 
 // Enqueue requests a reconcile of a key, now or after a delay. The cause tells
 // observers why; the zero cause tells them nothing. Enqueue returns
-// ErrNotWorking if the key has no term, or its term is closing.
+// ErrNotWorking if the key has no term, or its term is suspended or closing.
 func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	// Options.Lane chooses the group with which the key shares its turns in the
 	// queue. It is the user's code, so it is called before the lock is taken.
@@ -59,13 +59,13 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 	mayOpenLater := t.state == catchingUp || t.state == suspended
 	if mayOpenLater && isDueNow(o) {
 		t.deferKey(k, o)
-		return nil
+	} else {
+		c.queue.AddWith(k, o)
 	}
 
-	// The key is added even if the term is closing, because Term.Finish may still
-	// run it. The caller cannot count on that, so it gets an error all the same.
-	c.queue.AddWith(k, o)
-	if t.state == closing {
+	// The key was kept, because a late renewal or Term.Finish may still run it.
+	// The caller cannot count on that, so it gets an error all the same.
+	if t.state == suspended || t.state == closing {
 		return ErrNotWorking
 	}
 	return nil

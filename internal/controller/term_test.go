@@ -181,13 +181,34 @@ func TestTerm_keepsThePriorityOfAChangeFromBeforeItOpened(t *testing.T) {
 	})
 }
 
+// A process that is cut off cannot tell whether another one has taken over, in
+// which case it will drop the key.
+func TestEnqueue_failsWhileTheTermIsSuspendedButKeepsTheKey(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{})
+			m.acquire().lose()
+			m.seen.Want(t, "a present")
+
+			if err := m.Enqueue(rig.KeyA, delay); !errors.Is(err, hark.ErrNotWorking) {
+				t.Errorf("Enqueue after %v = %v; want %v", delay, err, hark.ErrNotWorking)
+			}
+
+			m.renewLate()
+			rig.Settle(delay)
+			m.seen.Want(t, "a present")
+			rig.Must(t, m.Enqueue(rig.KeyA, delay))
+		})
+	}
+}
+
 func TestTerm_doesNotRunAKeyThatWasForgottenWhileItWasSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{})
 		m.acquire().lose()
 		m.seen.Want(t, "a present")
 
-		rig.Must(t, m.Enqueue(rig.KeyA, 0))
+		wantStandby(t, m.Controller) // the term keeps the key all the same
 		m.core.Forget(m.core.ObjectKeys()[0])
 		m.renewLate()
 		m.seen.Want(t, "")
