@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -71,8 +72,9 @@ func beginSelecting(
 	return f
 }
 
-func (f selecting) addSource() {
-	client := rig.Connect(f.t, f.server.Config())
+func (f selecting) addSource() { f.addSourceWith(rig.Connect(f.t, f.server.Config())) }
+
+func (f selecting) addSourceWith(client *kube.Client) {
 	source := listwatch.New(client, kind("", "ConfigMap", "configmaps"),
 		listwatch.Options{LabelSelector: "on"})
 	i := informer.New(source, informer.Options{})

@@ -64,8 +64,9 @@ type instance struct {
 	// because the last success asked for that with RequeueAfter.
 	requeue bool
 
-	// changedBy says who has added causes since the last run began. It
-	// distinguishes new causes from those that a failed run has put back.
+	// changedBy says who has added causes since the last run began, not counting
+	// runs that were interrupted or had to wait. It distinguishes new causes from
+	// those that a failed run has put back.
 	changedBy changeAuthor
 
 	// removal says how far the program has got with the removal of the object. It
@@ -138,7 +139,8 @@ type run struct {
 	removal  bool // the run is for the removal of the object
 
 	// before holds the values that the start of the run has overwritten. They are
-	// restored if the key has to wait and the program does not start.
+	// restored if the key has to wait and the program does not start. changedBy
+	// is also restored after an interruption.
 	before struct {
 		lastRun   span
 		changedBy changeAuthor

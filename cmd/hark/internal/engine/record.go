@@ -84,6 +84,12 @@ func (e *Engine) recordRun(r *controller.Reconcile, box *mailbox, ended *run) {
 		if !isDropped {
 			inst.returnCauses(controller.MarkTried(ended.causes))
 		}
+
+		// An interrupted run has not handled its changes. A parked object would
+		// get no other run for them: see staysParked.
+		if r.Outcome == workqueue.Interrupted {
+			inst.changedBy = max(inst.changedBy, ended.before.changedBy)
+		}
 	case workqueue.Waiting:
 		// The program did not start, so undo beginRun.
 		box.lastRun = ended.before.lastRun
@@ -131,8 +137,8 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 	}
 
 	// A reconcile that succeeds without running the program ends as skipped. Any
-	// other outcome means that a request of the finalizer has failed, or that
-	// checkCleanupCanRun has prevented it.
+	// other outcome means that a request of the finalizer has failed or was
+	// interrupted, or that checkCleanupCanRun has prevented it.
 	if r.Outcome != workqueue.Skipped {
 		if inst == nil {
 			e.uncount(r.Key)
@@ -142,8 +148,11 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		inst.requestFailed = true
 
 		// If the failure has parked the key, only a later change may give it
-		// another run. beginRun resets changedBy for the same reason.
-		inst.changedBy = changedByNobody
+		// another run. beginRun resets changedBy for the same reason. An
+		// interruption is no failure, so the earlier changes still count.
+		if r.Outcome != workqueue.Interrupted {
+			inst.changedBy = changedByNobody
+		}
 		return
 	}
 

@@ -4,14 +4,19 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/support/sleep"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -25,12 +30,22 @@ func replica(
 	work func(context.Context, *hook.Request) (hook.Result, error),
 ) *world {
 	t.Helper()
+	s.Replicas = newElector(t, server)
+	w := begin(t, s, work)
+	w.synced()
+	time.Sleep(time.Second)
+	return w
+}
+
+// newElector returns an Elector for the Lease x.
+func newElector(t *testing.T, server *harktest.Server) *election.Elector {
+	t.Helper()
 	client, err := kube.New(server.Config(), kube.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	s.Replicas, err = election.New(client, election.Options{
+	elector, err := election.New(client, election.Options{
 		Namespace: "default",
 		Name:      "x",
 		Logger:    slog.New(slog.DiscardHandler),
@@ -38,11 +53,7 @@ func replica(
 	if err != nil {
 		t.Fatal(err)
 	}
-
-	w := begin(t, s, work)
-	w.synced()
-	time.Sleep(time.Second)
-	return w
+	return elector
 }
 
 // The first process handles one update long before its end, and has another one waiting.
@@ -133,6 +144,74 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.expectRuns(4) // the suspended key and the new one; the term goes on, so the parked key stays parked
 		if s := w.end(); s.Done != 2 || len(s.ParkedKeys) != 1 {
+			t.Errorf("the summary is %+v", s)
+		}
+	})
+}
+
+// beginParked starts a leader whose program has parked the ConfigMap "a". Later
+// runs take a minute, and so does the response to each patch.
+func beginParked(t *testing.T, s settings) selecting {
+	r := rig.New(t).Through(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
+		response, err := next.RoundTrip(request)
+		if err != nil || request.Method != http.MethodPatch {
+			return response, err
+		}
+		if err := sleep.For(request.Context(), time.Minute); err != nil {
+			return nil, errors.Join(err, response.Body.Close())
+		}
+		return response, nil
+	})
+
+	s.Replicas = newElector(t, r.Server)
+	s.MaxTries = 1
+	f := selecting{server: r.Server, world: begin(t, s, alwaysFails)}
+	f.do(r.Create(t.Context(), selectedMap("a")))
+	f.addSourceWith(r.Client)
+	time.Sleep(2 * time.Minute)
+	f.expectRuns(1)
+
+	f.does(func(ctx context.Context, _ *hook.Request) (hook.Result, error) {
+		return hook.Result{}, sleep.For(ctx, time.Minute)
+	})
+	return f
+}
+
+// renewLate lets the engine lose its Lease, get it back, and finish its work.
+func (f selecting) renewLate() {
+	lift := f.server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
+	time.Sleep(15 * time.Second)
+	lift()
+	time.Sleep(5 * time.Minute)
+}
+
+func TestEngine_repeatsTheInterruptedRunOfACorrectedObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginParked(t, settings{})
+		f.change("a", setData)
+		f.expectRuns(2)
+
+		f.renewLate()
+		f.expectRuns(3)
+		if s := f.end(); s.Done != 1 || !s.Clean() {
+			t.Errorf("the summary is %+v", s)
+		}
+	})
+}
+
+// The correction replaces the whole object, so the finalizer must be added again.
+func TestEngine_runsForACorrectedObjectAfterAnInterruptedPatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginParked(t, settings{Finalizer: "example.com/f"})
+		f.change("a", func(m *corev1.ConfigMap) {
+			setData(m)
+			m.Finalizers = nil
+		})
+		f.expectRuns(1)
+
+		f.renewLate()
+		f.expectRuns(2)
+		if s := f.end(); s.Done != 1 || !s.Clean() {
 			t.Errorf("the summary is %+v", s)
 		}
 	})
