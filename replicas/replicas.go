@@ -121,9 +121,8 @@ func New(client *kube.Client, o Options) (*Elector, error) {
 func (e *Elector) Run(ctx context.Context) error { return opaque.Unwrap(e).Run(ctx) }
 
 // Lead is like Run, and calls work in a new goroutine each time this process
-// gets the Lease of a shard. Without Options.Shards, the shard is 0. Use it like
-// client-go's OnStartedLeading, for work other than a controller that only the
-// leader may do.
+// gets the Lease of a shard. Without Options.Shards, the shard is 0. Use it for
+// work other than a controller that only the leader may do.
 //
 // work must return quickly when its context ends, which happens in two ways:
 //
@@ -132,7 +131,21 @@ func (e *Elector) Run(ctx context.Context) error { return opaque.Unwrap(e).Run(c
 //   - The Lease is lost, and the cause is ErrLeaseLost. Another process may start
 //     when LeaseDuration minus RenewDeadline has passed, even if work still runs.
 //
-// If work returns before its context ends, the process keeps the Lease.
+// If work returns before its context ends, the process keeps the Lease, and the
+// context lasts as long as the process leads. So work may start goroutines and
+// return. But Lead does not wait for those, so they may still run when the next
+// leader starts.
+//
+// The process does not exit when it loses the Lease, which has two consequences:
+//
+//   - work can be called again in the same process, by default after an outage
+//     of about 7 s or more. So each call must create what it shuts down, such as
+//     a queue.
+//   - If work does not return after a loss, no controller of the Elector resumes
+//     on that shard, although the Lease is still renewed.
+//
+// If your code can run only once, exit instead. See
+// https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md#exit-when-the-lease-is-lost.
 //
 // The process tries to acquire the Leases at once, so call Lead only after the
 // caches that work reads have synced. Lead returns after ctx has ended and all

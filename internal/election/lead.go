@@ -29,7 +29,9 @@ func (e *Elector) Lead(ctx context.Context, work func(ctx context.Context, shard
 			}
 		}()
 
+		// work may start goroutines and return, so its context must outlive it.
 		work(workCtx, t.Shard)
+		<-workCtx.Done()
 	})
 	// Leave waits for the calls of work, so none of them outlives Lead.
 	defer m.Leave()

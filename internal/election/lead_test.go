@@ -13,16 +13,24 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// leader is a process that calls Lead. Its work takes stopTime to return.
+// leader is a process that calls Lead.
 type leader struct {
 	stop func()
 	// began gets the context of each call of work.
 	began chan context.Context
 }
 
+// stopTime is how long the work of startLeader takes to return.
 const stopTime = 30 * time.Second
 
 func startLeader(t *testing.T, server *harktest.Server, shards int) leader {
+	return startLeaderWith(t, server, shards, func(ctx context.Context) {
+		<-ctx.Done()
+		time.Sleep(stopTime)
+	})
+}
+
+func startLeaderWith(t *testing.T, server *harktest.Server, shards int, work func(context.Context)) leader {
 	client := rig.Connect(t, server.Config())
 	e, err := election.New(client, election.Options{
 		Namespace: "default",
@@ -38,8 +46,7 @@ func startLeader(t *testing.T, server *harktest.Server, shards int) leader {
 	go func() {
 		ended <- e.Lead(ctx, func(ctx context.Context, _ int) {
 			l.began <- ctx
-			<-ctx.Done()
-			time.Sleep(stopTime)
+			work(ctx)
 		})
 	}()
 
@@ -96,5 +103,35 @@ func TestLead_worksAgainAfterALostLease(t *testing.T) {
 
 		lift()
 		<-l.began
+	})
+}
+
+// Such work has started goroutines, which use its context.
+func TestLead_keepsTheContextOfWorkThatHasReturned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		first := startLeaderWith(t, server, 1, func(context.Context) {})
+		ctx := <-first.began
+		rig.Settle(time.Minute)
+		rig.Must(t, ctx.Err())
+
+		lift := server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
+		<-ctx.Done()
+		if cause := context.Cause(ctx); !errors.Is(cause, election.ErrLeaseLost) {
+			t.Errorf("the cause is %v; want ErrLeaseLost", cause)
+		}
+
+		lift()
+		ctx = <-first.began
+		second := startLeader(t, server, 1)
+		rig.Settle(time.Minute)
+		rig.Must(t, ctx.Err())
+
+		first.stop()
+		stopped := time.Now()
+		<-second.began
+		if took := time.Since(stopped); ctx.Err() == nil || took > time.Second {
+			t.Errorf("the second process began after %v, and the first has the error %v", took, ctx.Err())
+		}
 	})
 }
