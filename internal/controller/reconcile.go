@@ -97,14 +97,16 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
+	// The context always ends with the reconcile. Otherwise a goroutine that keeps
+	// it would work in tests, and stop only with leader election or a Timeout.
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+
 	// With leader election, cancel the reconcile when the grant ends. If the
 	// reconcile ignores the end of its context, the term stops waiting for it
 	// after stuckLimit. The deferred calls run in reverse order, so the final
 	// cancel does not start that timer.
 	if g.lease != nil {
-		var cancel context.CancelCauseFunc
-		ctx, cancel = context.WithCancelCause(ctx)
-		defer cancel(nil)
 		stop := context.AfterFunc(g.ctx, func() { cancel(g.whyEnded()) })
 		defer stop()
 		stopLimit := context.AfterFunc(ctx, func() { time.AfterFunc(stuckLimit, r.leaveTerm) })

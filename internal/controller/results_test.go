@@ -54,6 +54,20 @@ func readsOfPods(c *hark.Cache) map[string]func(context.Context) error {
 	}
 }
 
+// Otherwise a goroutine that keeps the context would work in a test, and stop in
+// production, where there is leader election or a Timeout.
+func TestReconcile_hasAContextThatEndsWhenItReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ended rig.Lines
+		w := rigWithConfigMaps(t, "a")
+		rig.StartCalling(t, w, func(ctx context.Context, _ *hark.Cache, _ hark.Key) error {
+			context.AfterFunc(ctx, func() { ended.Add(context.Cause(ctx).Error()) })
+			return nil
+		})
+		ended.Want(t, context.Canceled.Error())
+	})
+}
+
 func TestRead_onDemandEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
