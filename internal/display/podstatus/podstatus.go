@@ -122,8 +122,12 @@ func sidecarNames(pod *corev1.Pod) (names []string) {
 // so that the first one with a reason for not running determines the status.
 func (s *Summary) addContainers(pod *corev1.Pod) {
 	running := false
+	failure := "" // the reason of the first container that has failed
 	for _, c := range slices.Backward(pod.Status.ContainerStatuses) {
 		s.Restarts += int(c.RestartCount)
+		if c.State.Terminated != nil && c.State.Terminated.ExitCode != 0 {
+			failure = Reason(c.State)
+		}
 		if reason := Reason(c.State); reason != "" {
 			s.Status = reason
 		} else if c.Ready && c.State.Running != nil {
@@ -132,11 +136,16 @@ func (s *Summary) addContainers(pod *corev1.Pod) {
 		}
 	}
 
-	// One completed container does not complete a pod in which another still runs.
-	if s.Status == "Completed" && running {
-		s.Status = "NotReady"
-		if isConditionTrue(pod, corev1.PodReady) {
+	// One completed container does not complete a pod in which another still runs
+	// or has failed. Kubernetes 1.37 shows such a failure, whereas 1.34 does not.
+	if s.Status == "Completed" {
+		switch {
+		case running && isConditionTrue(pod, corev1.PodReady):
 			s.Status = "Running"
+		case failure != "":
+			s.Status = failure
+		case running:
+			s.Status = "NotReady"
 		}
 	}
 }

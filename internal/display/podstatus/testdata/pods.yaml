@@ -92,6 +92,34 @@
     containerStatuses:
     - {name: web, state: {terminated: {exitCode: 0, reason: Completed}}}
     - {name: log, ready: true, state: {running: {}}}
+- name: one-completed-two-failed
+  want: 0/3 OOMKilled 0
+  spec: {containers: [{name: web}, {name: log}, {name: proxy}]}
+  status:
+    phase: Failed
+    containerStatuses:
+    - {name: web, state: {terminated: {exitCode: 0, reason: Completed}}}
+    - {name: log, state: {terminated: {exitCode: 137, reason: OOMKilled}}}
+    - {name: proxy, state: {terminated: {exitCode: 1, reason: Error}}}
+- name: one-completed-one-runs-one-failed
+  want: 1/3 ExitCode:3 0
+  spec: {containers: [{name: web}, {name: log}, {name: proxy}]}
+  status:
+    phase: Running
+    containerStatuses:
+    - {name: web, state: {terminated: {exitCode: 0, reason: Completed}}}
+    - {name: log, ready: true, state: {running: {}}}
+    - {name: proxy, state: {terminated: {exitCode: 3}}}
+- name: one-completed-one-failed-pod-ready
+  want: 1/3 Running 0
+  spec: {containers: [{name: web}, {name: log}, {name: proxy}]}
+  status:
+    phase: Running
+    conditions: [{type: Ready, status: "True"}]
+    containerStatuses:
+    - {name: web, state: {terminated: {exitCode: 0, reason: Completed}}}
+    - {name: log, ready: true, state: {running: {}}}
+    - {name: proxy, state: {terminated: {exitCode: 1, reason: Error}}}
 - name: evicted
   want: 0/1 Evicted 0
   spec: {containers: [{name: web}]}
