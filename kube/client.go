@@ -45,6 +45,10 @@ type Client struct {
 	handle
 
 	discovery *discoveryCache
+
+	// timeout is the Timeout of the user's configuration, which Config passes on.
+	// The connection has none.
+	timeout time.Duration
 }
 
 // handle gives Hark's informers the connection behind a Client, without making
@@ -77,8 +81,9 @@ func Connect(o Options) (*Client, error) {
 //
 // The Client uses the configuration's transport, authentication, proxies, user
 // agent and rate limit. The default user agent is client-go's, which begins
-// with the program's name. The configuration's Timeout limits only the time
-// until a response begins: see Options.ResponseTimeout.
+// with the program's name. For the Client's own lists and watches, the
+// configuration's Timeout limits only the time until a response begins: see
+// Options.ResponseTimeout. For other clients, see Config and HTTP.
 //
 // As in client-go, watches and streaming lists do not wait for the rate limit.
 // As in controller-runtime, QPS and Burst apply to the lists of each informer and
@@ -137,6 +142,7 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 	return &Client{
 		handle:    opaque.Wrap(shared),
 		discovery: kinds,
+		timeout:   cfg.Timeout,
 	}, nil
 }
 
@@ -146,11 +152,21 @@ func New(cfg *rest.Config, o Options) (*Client, error) {
 // https://github.com/gocampus/hark/blob/main/docs/guide/reads.md. Do not change
 // the copy's Host or overwrite its WrapTransport. To add a transport wrapper,
 // call its Wrap method.
-func (c *Client) Config() *rest.Config { return rest.CopyConfig(c.connection().Config) }
+//
+// The copy has the Timeout that New was given. As always in client-go, that limits
+// each request of a client that is made from it, and also ends its watches.
+func (c *Client) Config() *rest.Config {
+	config := rest.CopyConfig(c.connection().Config)
+	config.Timeout = c.timeout
+	return config
+}
 
 // HTTP returns the http.Client, so that a typed clientset can share its
 // connections: see NewForConfigAndClient of client-go. It follows no redirect
 // to another host. Informers show its writes, as for Config.
+//
+// It has no timeout, so a clientset that shares it ignores the configuration's
+// Timeout. Give its requests a context with a deadline instead.
 func (c *Client) HTTP() *http.Client { return c.connection().HTTP }
 
 // CloseIdle closes idle connections. Other clients with the same configuration

@@ -94,7 +94,10 @@ func configError(err error, o ConfigOptions, rules *clientcmd.ClientConfigLoadin
 
 	// This must come first, or contents would be quoted as a missing file.
 	err = connection.RedactLoadError(err, o.Kubeconfig)
-	if o.Kubeconfig != "" && errors.Is(err, os.ErrNotExist) {
+
+	// The missing file may also be one that the kubeconfig names, such as its CA.
+	failed, ok := errors.AsType[*os.PathError](err)
+	if ok && failed.Path == o.Kubeconfig && errors.Is(failed, os.ErrNotExist) {
 		return fmt.Errorf("kubeconfig %s: %w", o.Kubeconfig, os.ErrNotExist)
 	}
 	return fmt.Errorf("configuration: %w", err)

@@ -161,6 +161,21 @@ func TestLoadConfig_namesTheInvalidPart(t *testing.T) {
 	}
 }
 
+func TestLoadConfig_namesAMissingFileThatTheKubeconfigRefersTo(t *testing.T) {
+	home := isolate(t)
+	for _, tc := range []struct{ old, new string }{
+		{`one.test:6443"`, `one.test:6443", certificate-authority: gone`},
+		{"token: secret", "client-certificate: gone, client-key: gone"},
+		{"token: secret", "tokenFile: gone"},
+	} {
+		path := write(t, filepath.Join(home, "config"), strings.Replace(kubeconfigText, tc.old, tc.new, 1))
+		_, _, err := LoadConfig(ConfigOptions{Kubeconfig: path})
+		if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), filepath.Join(home, "gone")) {
+			t.Errorf("with %s: %v; want the missing file in it", tc.new, err)
+		}
+	}
+}
+
 func TestNew_rejectsAnInvalidConfiguration(t *testing.T) {
 	for name, config := range map[string]*rest.Config{
 		"none":       nil,
@@ -334,7 +349,18 @@ func TestNew_copiesTheConfiguration(t *testing.T) {
 	if got := client.Config().Host; got != "https://server.test" {
 		t.Errorf("the host is %s after the configuration changed", got)
 	}
+}
 
+func TestConfig_keepsTheTimeoutForOtherClients(t *testing.T) {
+	config := &rest.Config{Host: "https://server.test", Timeout: time.Second}
+	client, err := New(config, Options{ResponseTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := client.Config().Timeout; got != config.Timeout {
+		t.Errorf("the timeout is %v; want %v", got, config.Timeout)
+	}
 	if client.HTTP().Timeout != 0 {
 		t.Error("the http.Client has a timeout, which would cut watches")
 	}
