@@ -55,6 +55,10 @@ func OwnsObject(example runtime.Object) Watch {
 // one that was not found is created, and when one enters or leaves the result of
 // a List. An update does so only if all filters return true: see Options.Filter.
 //
+// A read counts only if it uses the Cache that was passed to that call, and not
+// Controller.Cache. Once a reconcile with a nil object has succeeded, its reads
+// requeue nothing.
+//
 // Hark remembers the reads of the last successful reconcile, and of all that
 // have failed since then. There is one limit: if the reads that only earlier
 // failures have made exceed about 1 MiB (4,000 Gets), Hark drops those, and says
@@ -79,6 +83,9 @@ func ReadsObject(example runtime.Object) Watch {
 // is called for its old and its new version, and returns the objects to
 // reconcile. The kind may be the controller's own. An update is mapped only if
 // all filters return true: see Options.Filter.
+//
+// If ManagerOptions.Namespaces limits the objects that the controller reconciles,
+// a key outside of those namespaces is dropped, and so is one without a namespace.
 //
 // keys must be safe for concurrent use, and must neither modify nor keep the
 // object. Its context ends with that of Run. If it fails or panics, or the
@@ -128,7 +135,8 @@ func watchOfExample(example runtime.Object) Watch {
 
 // InNamespaces returns a Watch of the given namespaces, in place of
 // ManagerOptions.Namespaces. metav1.NamespaceAll means all. Each replica caches
-// all their objects, even with replicas.Options.DivideCache.
+// all their objects, even with replicas.Options.DivideCache. Without any names,
+// the Watch has the Manager's namespaces.
 func (w Watch) InNamespaces(names ...string) Watch {
 	w.untyped.Namespaces = slices.Clone(names)
 	return w
