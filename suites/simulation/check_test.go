@@ -138,6 +138,8 @@ func (h *history) checkFinalStatesExcept(v violations, namespace string) {
 			v.add("end of a wait lost", "%v", r)
 		case r.outcome == requeued:
 			v.add("RequeueAfter lost", "%v", r)
+		case r.outcome == cutShort:
+			v.add("unfinished reconcile not repeated", "%v", r)
 		case !r.handled():
 			v.add("retry lost", "%v", r)
 		case h.Resync > 0 && r.outcome != parked && h.now()-r.at > 2*h.Resync:
@@ -258,7 +260,7 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 		isPart := h.isPartOf(replica, i.namespace)
 		for _, r := range all {
 			if r.replica == replica {
-				count[r.outcome]++
+				count[r.reportedOutcome()]++
 			}
 			if r.replica == replica && r.outcome == parked && !isPart {
 				parkedOutside++
@@ -299,7 +301,7 @@ func (r *replica) checkExhausted(i id, err error) {
 	}
 	for _, call := range r.reconciles[i] {
 		if call.replica == r.name &&
-			slices.Contains([]string{failed, panicked, parked, interrupted}, call.outcome) {
+			slices.Contains([]string{failed, panicked, parked, interrupted}, call.reportedOutcome()) {
 			failures++
 		}
 	}

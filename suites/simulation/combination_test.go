@@ -64,6 +64,7 @@ type combination struct {
 	ReconcileTime time.Duration // at most
 	LongReconcile time.Duration // of a single reconcile
 	Failures      bool          // reconciles fail, panic, park their keys and return RequeueAfter
+	StopsSilently bool          // a cancelled reconcile or clean-up returns nil, with its work undone
 	MaxTries      int
 	DrainTimeout  time.Duration
 
@@ -183,12 +184,14 @@ func (c *combination) drawScope(r random) {
 	}
 }
 
-// drawVariants adds the options that refine the finalizer, Owns and the guests. It needs the scope.
+// drawVariants adds the options that refine the finalizer, Owns, the guests and
+// the reconciles. It needs the scope.
 func (c *combination) drawVariants(r random) {
 	c.Needed = c.Finalizer && r.oneIn(3)
 	c.SelectedOnly = c.Finalizer && slices.Contains(c.Selectors, parents) && r.oneIn(3)
 	c.AnyOwner = c.Owns && !c.Views && r.oneIn(2)
 	c.EveryReplica = c.Shared && !c.DivideCache && r.oneIn(2)
+	c.StopsSilently = r.oneIn(3)
 }
 
 func (c *combination) isScoped() bool { return c.Scope != "" || c.DivideCache }

@@ -21,6 +21,9 @@
 //     that is mapped to it, or that it reads under Reads, also on demand.
 //   - A reconcile follows each failure, RequeueAfter and Enqueue, while the
 //     term lasts.
+//   - In a third of the seeds, a cancelled reconcile or clean-up returns nil
+//     before its work is done. That work is repeated, and no finalizer is
+//     removed for it.
 //   - No key is reconciled twice at once, also beside a stuck reconcile of a
 //     process that has stopped.
 //   - Waiting for the cache does not count as a failure, and a reconcile

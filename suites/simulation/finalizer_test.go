@@ -465,14 +465,17 @@ func (h *history) lastProtectedCall(s state) *reconcile {
 
 // checkCleanup checks that a deleted object has had a successful clean-up, if it needs one.
 func (h *history) checkCleanup(v violations, s state) {
-	if slices.ContainsFunc(h.reconciles[s.id], func(r *reconcile) bool {
-		return r.parent.uid == s.uid && r.presence == cleanup && r.outcome == succeeded
-	}) {
+	if h.hadCleanup(s, succeeded) {
+		return
+	}
+
+	l, last := h.finalizerHistories[s.uid], h.lastProtectedCall(s)
+	if h.hadCleanup(s, cutShort) && !l.tampered && !h.hasFinalizer(s) {
+		v.add("finalizer removed for an unfinished clean-up", "%v", s)
 		return
 	}
 
 	// The empty cases are those in which a missing clean-up is excused.
-	l, last := h.finalizerHistories[s.uid], h.lastProtectedCall(s)
 	switch e := l.exposed; {
 	case e == nil:
 		if last != nil || l.inherited {
@@ -486,6 +489,13 @@ func (h *history) checkCleanup(v violations, s state) {
 	case h.lasts(last.term), h.endedCleanly(last.term, e):
 		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
 	}
+}
+
+// hadCleanup reports whether the object with the UID of a state has had a clean-up with an outcome.
+func (h *history) hadCleanup(s state, outcome string) bool {
+	return slices.ContainsFunc(h.reconciles[s.id], func(r *reconcile) bool {
+		return r.parent.uid == s.uid && r.presence == cleanup && r.outcome == outcome
+	})
 }
 
 // endedCleanly reports whether a term that has ended had the chance to run a clean-up, or to report it.

@@ -119,7 +119,8 @@ const (
 	failed      = "failed"
 	panicked    = "panicked"
 	interrupted = "interrupted"
-	waiting     = "waiting" // it has returned ErrNotSynced
+	cutShort    = "cut short" // like interrupted, but it has returned nil
+	waiting     = "waiting"   // it has returned ErrNotSynced
 )
 
 // reconcile is one call of the user's function.
@@ -144,6 +145,17 @@ type reconcile struct {
 // handled reports whether the key needs no further reconcile.
 func (r *reconcile) handled() bool {
 	return slices.Contains([]string{succeeded, postponed, parked}, r.outcome)
+}
+
+// reportedOutcome returns the outcome that the status and the metrics should count.
+func (r *reconcile) reportedOutcome() string {
+	switch {
+	case r.outcome != cutShort:
+		return r.outcome
+	case r.presence == cleanup:
+		return interrupted
+	}
+	return succeeded
 }
 
 // request is a call of Enqueue that has returned no error.

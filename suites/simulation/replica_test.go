@@ -135,6 +135,9 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 
 	if err = sleep(ctx, after); err != nil {
 		outcome = interrupted
+		if r.StopsSilently {
+			outcome = cutShort
+		}
 		time.Sleep(call.hang)
 	}
 
@@ -145,13 +148,15 @@ func (r *replica) reconcile(ctx context.Context, c cache, call *reconcile) (resu
 		call.related, call.outcome, r.lastCall = related, outcome, r.now()
 		call.ended = r.now()
 		call.parent = parent
-		if outcome != interrupted {
+		if err == nil {
 			r.checkLease(call)
 		}
 		r.checkEnd(call, r.started)
 	})
 
 	switch outcome {
+	case cutShort:
+		return result{}, nil
 	case requeued:
 		return result{RequeueAfter: requeueTime}, nil
 	case postponed:

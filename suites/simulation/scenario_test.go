@@ -144,6 +144,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Large {
 		incidents = append(incidents, (*scenario).handOverToLateWatch, (*scenario).handOverToLateWatch)
 	}
+	if c.StopsSilently && c.Shards > 0 {
+		incidents = append(incidents, (*scenario).renewLateWhileBusy, (*scenario).renewLateWhileBusy)
+	}
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
 	}
@@ -571,6 +574,24 @@ func (s *scenario) cutOffBusy() {
 
 	s.inject(r, pick(s.random, refused, silent), "", pick[time.Duration](s.random, 12, 25)*time.Second)
 	s.burst()
+}
+
+// renewLateWhileBusy cuts all replicas off during a long reconcile or clean-up.
+// That cancels it, but usually ends before the Lease expires, so no new term
+// repeats the work. Unlike cutOffBusy, it makes no further change that would.
+func (s *scenario) renewLateWhileBusy() {
+	s.locked(func() {
+		for _, r := range s.live {
+			r.delay = 2 * renewDeadline
+		}
+	})
+	s.editAll(func(o state) bool { return o.kind == parents }, pick(s.random, flip, remove))
+	time.Sleep(500 * time.Millisecond)
+
+	for _, r := range s.live {
+		s.inject(r, refused, "", renewDeadline)
+	}
+	time.Sleep(renewDeadline)
 }
 
 // stopStuck stops a replica during a reconcile that ignores the end of its
