@@ -144,9 +144,6 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Large {
 		incidents = append(incidents, (*scenario).handOverToLateWatch, (*scenario).handOverToLateWatch)
 	}
-	if c.StopsSilently && c.Shards > 0 {
-		incidents = append(incidents, (*scenario).renewLateWhileBusy, (*scenario).renewLateWhileBusy)
-	}
 	if !r.oneIn(3) {
 		incidents = append(incidents, subset(r, 3, faults...)...)
 	}
@@ -179,6 +176,14 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	if c.Finalizer && !s.hasFailed() {
 		s.editAll(func(o state) bool { return o.kind == parents && !s.selects(o) }, remove)
 		s.rest()
+	}
+
+	// The faults above cancel work too, but a change or a new term usually repeats
+	// it anyway. That would hide a nil which was taken for a success.
+	if c.StopsSilently && c.Shards > 0 && !s.hasFailed() {
+		parent := s.drawParent()
+		s.renewLateDuring(parent, flip)
+		s.renewLateDuring(parent, remove)
 	}
 
 	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
@@ -576,22 +581,22 @@ func (s *scenario) cutOffBusy() {
 	s.burst()
 }
 
-// renewLateWhileBusy cuts all replicas off during a long reconcile or clean-up.
-// That cancels it, but usually ends before the Lease expires, so no new term
-// repeats the work. Unlike cutOffBusy, it makes no further change that would.
-func (s *scenario) renewLateWhileBusy() {
+// renewLateDuring changes a parent, and cuts all replicas off during the long
+// reconcile or clean-up that follows. That cancels it, but the fault usually ends
+// before the Lease expires, so the same term resumes. It then checks the result.
+func (s *scenario) renewLateDuring(parent id, change func(*state)) {
 	s.locked(func() {
 		for _, r := range s.live {
 			r.delay = 2 * renewDeadline
 		}
 	})
-	s.editAll(func(o state) bool { return o.kind == parents }, pick(s.random, flip, remove))
+	s.edit(parent, change)
 	time.Sleep(500 * time.Millisecond)
 
 	for _, r := range s.live {
 		s.inject(r, refused, "", renewDeadline)
 	}
-	time.Sleep(renewDeadline)
+	s.rest()
 }
 
 // stopStuck stops a replica during a reconcile that ignores the end of its
