@@ -122,8 +122,8 @@ func checkCompletion(ctx context.Context, result workqueue.Result) error {
 	case ctx.Err() != nil:
 		// Many loops just stop when their context ends, without an error.
 		return fmt.Errorf("the clean-up may be incomplete, because its context has ended (%w): "+
-			"if it keeps timing out, raise Timeout, or work in steps with RequeueAfter",
-			context.Cause(ctx))
+			"if that recurs, work in shorter steps with RequeueAfter, or raise the limit "+
+			"that was reached (Timeout, DrainTimeout or RenewDeadline)", context.Cause(ctx))
 	case result.RequeueAfter < 0:
 		// time.Until returns such a value for a time that has just passed.
 		return errors.New("the clean-up has returned a negative RequeueAfter: " +

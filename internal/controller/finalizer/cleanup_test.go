@@ -65,7 +65,7 @@ func TestCleanup_isRepeatedIfItReturnsNilAfterItsTimeout(t *testing.T) {
 
 		remove()
 		f.want("complete, cut short", "gone")
-		if hints := log.Logged("raise Timeout"); len(hints) != 1 {
+		if hints := log.Logged("work in shorter steps"); len(hints) != 1 {
 			t.Errorf("the log has the hints %q; want one", hints)
 		}
 	})
