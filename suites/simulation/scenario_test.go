@@ -184,6 +184,9 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		parent := s.drawParent()
 		s.renewLateDuring(parent, flip)
 		s.renewLateDuring(parent, remove)
+
+		// A recent fault would excuse most of what checkStop demands.
+		time.Sleep(recoveryTime)
 	}
 
 	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
