@@ -48,8 +48,11 @@ func forEachDeletion(t *testing.T, test func(t *testing.T, f *finalized, remove 
 	})
 }
 
-// vanish deletes the object despite its finalizer.
+// vanish deletes the object despite its finalizer. It holds the events back
+// meanwhile, or the controller might add the finalizer again first.
 func (f *finalized) vanish() {
+	lift := f.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", EventDelay: time.Minute})
+	defer lift()
 	f.setFinalizers()
 	f.delete()
 }
@@ -108,22 +111,26 @@ func TestCleanup_failsWithANegativeRequeueAfter(t *testing.T) {
 	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
 		var log rig.Starts
 		f.logger = log.Logger()
-		f.options.Queue.Backoff.Base = time.Minute
+		var isDone atomic.Bool
 		f.cleanup = func() (hark.Result, error) {
-			if len(f.calls.All()) == 1 {
-				return hark.Result{RequeueAfter: -time.Millisecond}, nil
+			if isDone.Load() {
+				return hark.Result{}, nil
 			}
-			return hark.Result{}, nil
+			return hark.Result{RequeueAfter: -time.Millisecond}, nil
 		}
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
 
+		// The default backoff allows about a dozen tries in this time.
 		remove()
-		rig.Settle(30 * time.Second) // half the backoff
-		rig.WantEqual(t, f.calls.All(), []string{"a deleted"})
-		if hints := log.Logged("negative RequeueAfter"); len(hints) != 1 {
-			t.Errorf("the log has the hints %q; want one", hints)
+		rig.Settle(30 * time.Second)
+		calls, hints := len(f.calls.All()), len(log.Logged("negative RequeueAfter"))
+		if calls < 10 || calls > 20 || hints != calls {
+			t.Errorf("%d calls and %d hints; want about a dozen of each", calls, hints)
 		}
-		f.want("a deleted, a deleted", "gone")
+
+		f.calls.Clear()
+		isDone.Store(true)
+		f.want("a deleted", "gone")
 	})
 }
