@@ -55,9 +55,9 @@ func OwnsObject(example runtime.Object) Watch {
 // one that was not found is created, and when one enters or leaves the result of
 // a List. An update does so only if all filters return true: see Options.Filter.
 //
-// A read counts only if it uses the Cache that was passed to that call, and not
-// Controller.Cache. If Reconcile got a nil object, its reads count only while a
-// retry or a RequeueAfter is pending.
+// A read counts only if it uses the Cache that this call of Reconcile or Cleanup
+// has received, and not Controller.Cache. If Reconcile got a nil object, its reads
+// count only while a retry or a RequeueAfter is pending.
 //
 // Hark remembers the reads of the last successful reconcile, and of all that
 // have failed since then. There is one limit: if the reads that only earlier

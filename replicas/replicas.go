@@ -138,9 +138,9 @@ func (e *Elector) Run(ctx context.Context) error { return opaque.Unwrap(e).Run(c
 //
 // The process does not exit when it loses the Lease, which has two consequences:
 //
-//   - work can be called again in the same process, by default after an outage
-//     of about 7 s or more. So each call must create what it shuts down, such as
-//     a queue.
+//   - work can be called again in the same process. With the default times, an
+//     outage of about 7 s is enough. So if work shuts something down, such as a
+//     queue, each call must create a new one.
 //   - If work does not return after a loss, no controller of the Elector resumes
 //     on that shard, although the Lease is still renewed.
 //

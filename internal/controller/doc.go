@@ -40,8 +40,8 @@
 //	running   a worker reconciles it. A change makes it queued afterwards, and a
 //	          resync is ignored. Otherwise the result decides: a success makes
 //	          it idle or delayed, a failure delayed or parked, and an
-//	          interruption queued. A success after the end of its grant makes
-//	          it queued too. If a layer has no work for it, it is idle.
+//	          interruption queued. A success also makes it queued if the Lease
+//	          was lost meanwhile. If a layer has no work for it, it is idle.
 //	parked    it has failed for good. It is like idle, but a resync leaves it
 //	          alone, as it does a key that waits for its retry. Of the parked
 //	          keys without an object, all but the newest 1,000 become idle, unless

@@ -116,8 +116,8 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	result, err := c.options.Reconcile(ctx, r)
 
 	if !g.valid() {
-		// The end of the grant may be what has caused the error, so it counts as an
-		// interruption and not as a failure of the key.
+		// The reconcile may have failed only because it was cancelled, so its error
+		// counts as an interruption and not as a failure of the key.
 		if err != nil {
 			return result, interruptedError(err, g.whyEnded())
 		}
