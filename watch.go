@@ -88,10 +88,21 @@ func ReadsObject(example runtime.Object) Watch {
 // a key outside of those namespaces is dropped, and so is one without a namespace.
 //
 // keys must be safe for concurrent use, and must neither modify nor keep the
-// object. Its context ends with that of Run. If it fails or panics, or the
-// object cannot be decoded, the controller logs that and reconciles all objects.
-// If that happens again, it pauses between these rounds: for 5 s at first, and
-// for 2 minutes at most.
+// object. Its context ends with that of Run.
+//
+// keys must return the errors of its reads, because a kind or a namespace may
+// not be listed yet. If it ignores such an error, the change is lost. But if an
+// object that it looks for does not exist, and so there is nothing to reconcile,
+// it should return no keys and no error.
+//
+// If keys fails or panics, or the object cannot be decoded, the controller logs
+// that and reconciles all existing objects. It also calls keys again, even on a
+// standby, until that succeeds or the object is gone. Of the keys that these
+// calls return, it reconciles those that are new and have no object yet. Only
+// the current version of an object is mapped again, and not an old version or a
+// deleted object. If the failures go on, the controller pauses between the
+// rounds of reconciles, and between the calls for each object: for 5 s at first,
+// and for 2 minutes at most.
 //
 // Watches panics if keys is nil. To watch a kind without a mapping function, use
 // Reads.

@@ -44,6 +44,9 @@ type Controller struct {
 	loops         loops
 	fights        fights
 	waitCounts    expiring.Map[Key, int] // Reconcile.Waits for each key's next reconcile
+	// failedMappings contains the objects that are to be mapped again. See
+	// mappingretry.go.
+	failedMappings *workqueue.Queue[mappedObject]
 
 	// stopping is closed when the context of Run ends. The Elector should run
 	// with the same context, so that stopping is already closed when the shutdown
@@ -81,6 +84,11 @@ type Controller struct {
 	// to several reconciles in a row, the time is the end of the first one. See
 	// waits.go.
 	refusedSince map[Key]time.Time
+	// handledKeys contains the keys that the mapping of an object in
+	// failedMappings has returned with its errors, and that were queued then. A
+	// retry leaves them alone, because it would otherwise wake a parked key each
+	// time. The sets are never empty, and are replaced instead of modified.
+	handledKeys map[mappedObject]map[Key]bool
 
 	// When a namespace enters or leaves the caches, the controller finds its keys
 	// through the objects in the stores. The remaining fields hold keys that have
@@ -110,9 +118,11 @@ func New(o Options) *Controller {
 		running:      map[Key]*Reconcile{},
 		expected:     map[Key]expectations{},
 		refusedSince: map[Key]time.Time{},
+		handledKeys:  map[mappedObject]map[Key]bool{},
 	}
 	c.observers.init()
 	c.requeueRounds.init()
+	c.failedMappings = workqueue.New(workqueue.Options[mappedObject]{Backoff: requeueAllPauses})
 
 	c.queue = workqueue.New(o.Queue)
 	c.pool = workqueue.NewPool(c.queue, c.reconcile, workqueue.PoolOptions[Key]{
@@ -204,6 +214,7 @@ func (c *Controller) Run(ctx context.Context, connect func(context.Context) erro
 	c.noteOpenParts()
 	c.background.Go(func() { c.followScope(background) })
 	c.background.Go(func() { c.runRequeueRounds(background) })
+	c.background.Go(func() { c.retryFailedMappings(background) })
 	c.background.Go(func() { c.forgetRecentKeys(background) })
 
 	// Without an Elector, the only term runs the mappings of the secondary

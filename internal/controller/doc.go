@@ -82,7 +82,8 @@
 // # Why no change is lost
 //
 //   - Every state of a store reaches Source.Map. If a handler overflows or a
-//     mapping fails, all keys are queued: see requeueall.go.
+//     mapping fails, all keys are queued: see requeueall.go. A failed mapping
+//     is also retried, to find its keys without an object: see mappingretry.go.
 //   - A part of a scope queues every key when the informers have it.
 //   - A term queues every key. With a Lease it first makes every source
 //     current: see catchup.go.
@@ -91,8 +92,8 @@
 //
 //   - controller.go and options.go contain the life cycle.
 //   - source.go and events.go turn events into keys, which enqueue.go queues.
-//   - listed.go, requeueall.go, waits.go and outage.go queue keys without an
-//     event.
+//   - listed.go, requeueall.go, mappingretry.go, waits.go and outage.go queue
+//     keys without an event.
 //   - scope.go, remap.go, references.go and shards.go follow the namespaces
 //     that enter and leave the caches.
 //   - term.go, grant.go, catchup.go and finish.go open and close the gate.

@@ -136,27 +136,31 @@ func (c *Controller) enqueueMappedKeys(
 			firstErr = fmt.Errorf("%w (and %d more)", firstErr, failures-1)
 		}
 		if firstErr != nil {
-			c.options.OnProblem(mappingFailed, firstErr)
+			c.options.OnProblem("mapping failed", firstErr)
 		}
 	}
 }
 
 // enqueueKeysOf maps an existing object of s, and queues the resulting keys for
 // which wanted returns true as routine work. reason is shown to observers. It
-// returns the error of the mapping, which may still have returned some keys.
+// returns the error of the mapping, which may still have returned some keys. A
+// mapping that fails is retried later.
 func (c *Controller) enqueueKeysOf(
 	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
 ) error {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return !wanted(k) })
 
 	cause := telemetry.CauseOf(kind, e)
 	cause.Reason = reason
 	for _, k := range keys {
-		if wanted(k) {
-			c.enqueueOrDrop(k, cause, routine)
-		}
+		c.enqueueOrDrop(k, cause, routine)
+	}
+
+	if err != nil && s.isRemapped() {
+		c.retryMappingLater(mappedObject{source: s, key: e.Key.Clone()}, wanted, keys)
 	}
 	return err
 }

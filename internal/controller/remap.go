@@ -21,13 +21,10 @@ import (
 // to its keys: those in "a" itself, which their store can list, and those
 // elsewhere, such as a Node, which noteReferences has recorded.
 
-// mappingFailed is the first argument of Options.OnProblem if a mapping fails
-// for an object of a store, rather than for an event.
-const mappingFailed = "mapping failed"
-
 // isRemapped reports whether remap runs the mapping of s again when a part
-// opens. That is not needed for a primary source, whose objects are their own
-// keys, nor for one that maps to readers, which read again when they run.
+// opens, and whether that mapping is retried after a failure. Neither is needed
+// for a primary source, whose objects are their own keys, nor for one that maps
+// to readers, which read again when they run.
 func (s *Source) isRemapped() bool { return s.Map != nil && !s.Primary && !s.MapsToReaders }
 
 // remap runs the mapping of a secondary source again after a part has opened.
@@ -59,14 +56,10 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 
 // remapObject maps one object for remap, and queues its wanted keys.
 func (c *Controller) remapObject(s *Source, object *wire.Object, wanted func(Key) bool) {
-	switch err := c.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted); {
-	case err == nil:
-	case isIncompleteNamespace(object.Key().Namespace, err):
-		// That is not the mapping's fault, but keys may have been missed.
-		c.handleMappingError(s, InitialEvent(object), err)
-	default:
-		c.options.OnProblem(mappingFailed, err)
-	}
+	// A failure counts like that of an event, because the mapping may have left
+	// out a key in another part, which nothing else would queue.
+	err := c.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted)
+	c.handleMappingError(s, InitialEvent(object), err)
 }
 
 // opensWithKey reports whether an object of s enters and leaves the scope
@@ -123,6 +116,9 @@ func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) 
 		// The namespace is entering or leaving the caches. The mapping is not at
 		// fault, so no problem is reported.
 		c.RequeueAll()
+	default:
+		// No round maps the object again, and its part may never open.
+		c.failedMappings.AddRateLimited(mappedObject{source: s, key: e.Key.Clone()})
 	}
 }
 

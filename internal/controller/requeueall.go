@@ -20,9 +20,9 @@ import (
 // which one goroutine queues every key. The requests that arrive during the
 // pause after a round share the next one.
 
-// requeueAllPauses determines the pauses between consecutive rounds. They limit
-// the work caused by a mapping that keeps failing. The documentation of
-// hark.Watches states these values.
+// requeueAllPauses determines the pauses between consecutive rounds, and between
+// the retries of a mapping. They limit the work caused by a mapping that keeps
+// failing. The documentation of hark.Watches states these values.
 var requeueAllPauses = workqueue.Backoff{Base: 5 * time.Second, Max: 2 * time.Minute}
 
 // requeueRounds is the state of these rounds.

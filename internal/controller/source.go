@@ -70,7 +70,8 @@ type Source struct {
 // unknown, so the controller queues all keys: see handleMappingError.
 //
 // The MapFunc of a secondary source also gets each existing object as an
-// initial event when this process begins to lead, and after RequeueAll.
+// initial event when this process begins to lead, and after RequeueAll. If it
+// fails for an object, it gets that object again: see mappingretry.go.
 type MapFunc func(*kube.Kind, informer.Event) ([]Key, error)
 
 // AddSource adds a source whose informer the caller runs. A source with a Map

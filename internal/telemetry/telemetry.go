@@ -234,7 +234,8 @@ const (
 	// process may have handled the change already.
 	ReasonTakeover Reason = "takeover"
 	// ReasonRequeueAll means that all keys are reconciled, because a change
-	// could not be mapped to its keys, or an optional kind has come or gone.
+	// could not be mapped to its keys, or an optional kind has come or gone. It is
+	// also the reason for a key that the retry of a failed mapping has found.
 	ReasonRequeueAll Reason = "requeue-all"
 	// ReasonRequeue is the fallback for a key that comes out of Hark's queue
 	// without a recorded cause. Usually the last reconcile has returned
