@@ -182,6 +182,34 @@ func (h *history) checkRemovals(v violations) {
 	}
 }
 
+// checkMappedKeys checks the keys without an object to which an input is mapped.
+// Each needs a reconcile after the last change of that input, even if the
+// mapping has failed at first.
+func (h *history) checkMappedKeys(v violations) {
+	// Other mappings return only existing parents, and with a finalizer, Reconcile
+	// gets no others.
+	if h.Mapping != byTarget || h.Tracked || h.Finalizer {
+		return
+	}
+
+	for _, input := range h.current(func(s state) bool { return s.kind == inputs && h.selects(s) }) {
+		parent := id{parents, input.namespace, input.target}
+		if !h.inScope(parent.namespace) || h.selects(h.newest(parent)) {
+			continue
+		}
+
+		// After a gap in the watch, a filter cannot see a change that was reverted.
+		// So the first write of the final state counts.
+		final := h.afterFilters([]state{input})
+		first := slices.IndexFunc(h.writes[input.id], func(w write) bool {
+			return maps.Equal(h.afterFilters([]state{w.state}), final)
+		})
+		if r := h.lastReconcile(parent); r == nil || r.at < h.writes[input.id][first].at {
+			v.add("mapped key lost", "%v is mapped to %v, whose last reconcile is %v", input, parent, r)
+		}
+	}
+}
+
 // checkRequests checks that a reconcile has followed each Enqueue.
 func (h *history) checkRequests(v violations) {
 	for _, request := range h.requests {

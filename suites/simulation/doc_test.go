@@ -19,6 +19,8 @@
 //
 //   - At rest, the last reconcile of each key has seen the final state of all
 //     that is mapped to it, or that it reads under Reads, also on demand.
+//   - A key without an object is reconciled after the last change of an input
+//     that is mapped to it, even if the mapping has failed for a while.
 //   - A reconcile follows each failure, RequeueAfter and Enqueue, while the
 //     term lasts.
 //   - In a third of the seeds, a cancelled reconcile or clean-up returns nil

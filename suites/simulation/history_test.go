@@ -223,6 +223,7 @@ type history struct {
 	lastCall           time.Duration  // of any function of the user
 	failedRequests     map[string]int // by replica: failures before or after the user's function
 	calm               bool           // the user's functions do not fail any more
+	isMappingBroken    bool           // each call of the mapping fails
 	log                []func() string
 	violations         violations
 }

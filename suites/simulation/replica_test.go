@@ -298,7 +298,7 @@ func (r *replica) mapInput(c cache, input state) ([]state, error) {
 	outcome := succeeded
 	r.locked(func() {
 		r.lastCall = r.now()
-		if r.FailingMapping && !r.calm && r.random.oneIn(6) {
+		if r.isMappingBroken || r.FailingMapping && !r.calm && r.random.oneIn(6) {
 			outcome = pick(r.random, failed, panicked)
 			r.logf("%s: the mapping of %v %s", r.name, input, outcome)
 		}
@@ -311,6 +311,11 @@ func (r *replica) mapInput(c cache, input state) ([]state, error) {
 		panic(errDrawn)
 	case r.Mapping == byLookup:
 		return c.targeting(parents, input.id, r.Indexes)
+	case r.FailingMapping:
+		// Hark itself makes the mapping fail too, if it refuses a read.
+		if _, err := c.targeting(parents, input.id, r.Indexes); err != nil {
+			return nil, err
+		}
 	}
 	return []state{{id: id{parents, input.namespace, input.target}}}, nil
 }

@@ -189,6 +189,13 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		time.Sleep(recoveryTime)
 	}
 
+	// A drawn failure of the mapping seldom comes twice in a row, so the round of
+	// all keys that follows it would hide a missing retry.
+	if c.FailingMapping && !c.Tracked && !s.hasFailed() {
+		s.breakMapping()
+		s.rest()
+	}
+
 	if c.Shards > 0 && !s.hasFailed() && r.oneIn(3) {
 		s.outage()
 	}
@@ -477,6 +484,21 @@ func (s *scenario) freeze(r *replica, kind string, length time.Duration) {
 	r.link.freeze(kind, length)
 }
 
+// breakMapping lets every call of the mapping fail for a while. Meanwhile an
+// input gets a target that has no object.
+func (s *scenario) breakMapping() {
+	s.locked(func() {
+		s.logf("the mapping is broken")
+		s.isMappingBroken = true
+	})
+	s.edit(id{inputs, namespaces[0], s.drawName()}, func(input *state) {
+		input.target = "missing"
+		input.excluded = false
+	})
+	time.Sleep(s.drawLength())
+	s.locked(func() { s.isMappingBroken = false })
+}
+
 func (s *scenario) cutWatches() {
 	s.recordFault(linkFault, 0, "all watches end")
 	pick(s.random, s.server.CloseWatches, func() { s.server.Restart(harktest.RestartOptions{}) })()
@@ -752,6 +774,7 @@ func (s *scenario) rest() {
 
 		s.locked(func() {
 			s.checkFinalStates(v)
+			s.checkMappedKeys(v)
 			s.checkRequests(v)
 			if s.Finalizer {
 				s.checkCleanups(v)
