@@ -191,7 +191,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 
 	// A drawn failure of the mapping seldom comes twice in a row, so the round of
 	// all keys that follows it would hide a missing retry.
-	if c.FailingMapping && !c.Tracked && !s.hasFailed() {
+	if c.Mapping == byTarget && !c.Tracked && !s.hasFailed() {
 		s.breakMapping()
 		s.rest()
 	}
