@@ -11,13 +11,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/support/chans"
-	"github.com/gocampus/hark/internal/support/sleep"
-	"github.com/gocampus/hark/internal/workqueue"
 )
-
-// restartBackoff spaces out the restarts of a program that keeps crashing. It
-// applies from the second crash in a row.
-var restartBackoff = workqueue.Backoff{Base: 100 * time.Millisecond, Max: 30 * time.Second}
 
 // Stream implements "hark run --stream", which saves the cost of starting a
 // process for each request. It keeps one program running for each concurrent
@@ -32,7 +26,7 @@ type Stream struct {
 	KillAfter time.Duration
 
 	mu    sync.Mutex    // guards the fields below
-	idle  []*streamSlot // not in use by a run
+	idle  []*streamSlot // not in use by a run; the last one was used last
 	slots int           // the number of slots, idle or not
 }
 
@@ -41,37 +35,34 @@ type Stream struct {
 type streamSlot struct {
 	number  int              // from 1; the program gets it in HARK_WORKER
 	program *residentProgram // nil when there is none
-	crashes int              // exits and failed starts since the last answer
-	crashed time.Time        // when the last crash was noticed
 }
 
 // Run implements engine.Program. It sends the request and waits for the answer.
 // If the program ends without an answer, Run returns an error, and a later
-// request starts a new program.
+// request starts a new program. There is no pause before that start, because the
+// request may be for a healthy object. The queue delays the object that has
+// failed.
 //
 // If ctx ends while Run waits for the answer, Run ends the program, and its
 // error wraps the cause of ctx and ErrSilent.
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	slot := s.acquireSlot()
 	defer s.releaseSlot(slot)
-	if err := s.ensureRunning(ctx, slot); err != nil {
+	if err := s.ensureRunning(slot); err != nil {
 		return Result{}, err
 	}
 
 	text, err := slot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
-	switch {
-	case err == nil:
-		slot.crashes = 0
+	if err == nil {
 		return r.resultOfAnswer(text)
-	case ctx.Err() != nil:
-		// The program may still be working on the request, so it cannot take
-		// another. That does not count as a crash.
-		slot.program.terminate(killAfterOrDefault(s.KillAfter))
-		slot.program = nil
-		return Result{}, fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
+	}
+	if ctx.Err() != nil {
+		err = fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
 	}
 
-	slot.dropCrashed(killAfterOrDefault(s.KillAfter))
+	// The program has ended, or may still be working on the request. In either
+	// case it cannot take another.
+	slot.dropProgram(killAfterOrDefault(s.KillAfter))
 	return Result{}, err
 }
 
@@ -99,12 +90,10 @@ func (s *Stream) acquireSlot() *streamSlot {
 		return &streamSlot{number: s.slots}
 	}
 
-	// Among slots without a running program, prefer the one with the fewest
-	// crashes, whose backoff is the shortest.
+	// Take the program that was used last, so that few programs do the work.
 	best := 0
 	for i, candidate := range s.idle {
-		restartsSooner := candidate.crashes < s.idle[best].crashes && !s.idle[best].isRunning()
-		if candidate.isRunning() || restartsSooner {
+		if candidate.isRunning() {
 			best = i
 		}
 	}
@@ -125,32 +114,21 @@ func (s *streamSlot) isRunning() bool {
 	return s.program != nil && !chans.IsClosed(s.program.ended)
 }
 
-// dropCrashed removes a program that has ended or no longer reads its stdin,
-// and counts the crash. It terminates the program in case it is still running.
-func (s *streamSlot) dropCrashed(killAfter time.Duration) {
+// dropProgram removes the program, and terminates it if it is still running.
+func (s *streamSlot) dropProgram(killAfter time.Duration) {
 	s.program.terminate(killAfter)
 	s.program = nil
-	s.crashes++
-	s.crashed = time.Now()
 }
 
-// ensureRunning starts a program if none is running. After several crashes in a
-// row it waits first.
-func (s *Stream) ensureRunning(ctx context.Context, slot *streamSlot) error {
+// ensureRunning starts a program if none is running.
+func (s *Stream) ensureRunning(slot *streamSlot) error {
 	if slot.isRunning() {
 		return nil
 	}
 
 	if slot.program != nil {
 		// The program has ended between two requests.
-		slot.dropCrashed(killAfterOrDefault(s.KillAfter))
-	}
-
-	if slot.crashes > 1 {
-		restartAt := slot.crashed.Add(restartBackoff.Delay(slot.crashes - 1))
-		if err := sleep.For(ctx, time.Until(restartAt)); err != nil {
-			return err
-		}
+		slot.dropProgram(killAfterOrDefault(s.KillAfter))
 	}
 
 	env := slices.Concat(s.Command.Env, []string{
@@ -160,8 +138,6 @@ func (s *Stream) ensureRunning(ctx context.Context, slot *streamSlot) error {
 	})
 	program, err := startResident(s.Command, env, s.Output)
 	if err != nil {
-		slot.crashes++
-		slot.crashed = time.Now()
 		return err
 	}
 	slot.program = program

@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -59,7 +60,6 @@ func init() {
 		writeResult(withID("{}", r.ID))
 		time.Sleep(time.Hour)
 	}
-	roles["crasher"] = func() { os.Exit(4) }
 }
 
 func newStream(t *testing.T, role string) (*Stream, *collected) {
@@ -140,17 +140,40 @@ func TestStream_failsAtACrashAndStartsANewProgram(t *testing.T) {
 	}
 }
 
-func TestStream_waitsLongerAfterEachCrash(t *testing.T) {
-	s, _ := newStream(t, "crasher")
-	start := time.Now()
-	for range 4 {
-		if got := ask(t, s, "a"); got != "exit code 4" {
-			t.Errorf("%s; want exit code 4", got)
+func TestStream_delaysNoRequestForEarlierCrashes(t *testing.T) {
+	s, _ := newStream(t, "answer")
+
+	// Pauses that grow with each crash would add up to more than this.
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for range 15 {
+		_, err := s.Run(ctx, question("crash"))
+		if _, hasExited := errors.AsType[*ExitError](err); !hasExited {
+			t.Fatalf("error %v; want the exit code", err)
 		}
 	}
 
-	if took := time.Since(start); took < 300*time.Millisecond {
-		t.Errorf("three restarts took %s; want pauses of 0, 100ms and 200ms", took)
+	if _, err := s.Run(ctx, question("a")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestStream_prefersTheRunningProgramThatWasUsedLast(t *testing.T) {
+	s, _ := newStream(t, "answer")
+	slots := []*streamSlot{s.acquireSlot(), s.acquireSlot(), s.acquireSlot()}
+	for _, slot := range slots[:2] {
+		if err := s.ensureRunning(slot); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, slot := range slots {
+		s.releaseSlot(slot)
+	}
+
+	for range 2 {
+		if got := ask(t, s, "worker"); !strings.HasPrefix(got, "worker 2 ") {
+			t.Errorf("%s; want worker 2", got)
+		}
 	}
 }
 
@@ -199,7 +222,7 @@ func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 		// No slot is released before the end of the test, so each run gets its own.
 		streamSlot := s.acquireSlot()
 		running.Go(func() {
-			if err := s.ensureRunning(t.Context(), streamSlot); err != nil {
+			if err := s.ensureRunning(streamSlot); err != nil {
 				t.Error(err)
 			}
 			text, err := streamSlot.program.roundTrip(t.Context(), question("pid"), time.Second)
