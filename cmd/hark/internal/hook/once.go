@@ -76,6 +76,9 @@ func (o *Once) Run(ctx context.Context, r *Request) (Result, error) {
 	exitErr := p.Wait(ctx, killAfterOrDefault(o.KillAfter))
 	stderr.endLine()
 	stdout.endLine()
+	if exitErr == nil && p.OutputWasKeptOpen() {
+		o.Output.Warn(ChildNotAwaited)
+	}
 
 	a, answerErr := readAnswer(resultFile, hide)
 	if errors.Is(answerErr, fs.ErrNotExist) {

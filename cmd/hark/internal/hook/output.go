@@ -41,6 +41,10 @@ const (
 	// StrayAnswer means that an answer lacks the id of the open request, and
 	// was ignored.
 	StrayAnswer
+
+	// ChildNotAwaited means that a program has exited with 0 while another
+	// process kept its output open. The work of that process may be lost.
+	ChildNotAwaited
 )
 
 // linger limits how long a pipe is read after the program has ended, if another

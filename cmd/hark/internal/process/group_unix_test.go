@@ -35,6 +35,18 @@ func init() {
 		<-asked
 		_, _ = os.Stdout.WriteString("asked\n")
 	}
+	roles["slow"] = func() { // after TERM, needs more time than a leftover gets
+		asked := make(chan os.Signal, 2)
+		signal.Notify(asked, syscall.SIGTERM)
+		hold()
+		<-asked
+		select {
+		case <-asked:
+			_, _ = os.Stdout.WriteString("asked twice\n")
+		case <-time.After(linger + 2*leftoverGrace):
+			_, _ = os.Stdout.WriteString("finished\n")
+		}
+	}
 	roles["owner"] = func() { // has a child and a grandchild, and is killed
 		if _, err := Start(program("parent")); err != nil {
 			os.Exit(8)
@@ -122,6 +134,21 @@ func TestWait_sendsTermBeforeItKills(t *testing.T) {
 	_ = p.Wait(ended(), patience)
 	if p.Err() != nil || out.String() != "asked\n" {
 		t.Errorf("it ended with %v and said %q; want that it was asked", p.Err(), out.String())
+	}
+}
+
+func TestWait_givesAChildItsTimeAfterTheShellHasEnded(t *testing.T) {
+	line := newLifeline(t)
+	var out logtest.Buffer
+	s := program("slow", line.env())
+	s.Path, s.Args = "/bin/sh", []string{"-c", `"$0"; echo "the shell goes on"`, s.Path}
+	s.Stdout = &out
+	p := start(t, s)
+	line.grab()
+
+	_ = p.Wait(ended(), patience)
+	if out.String() != "finished\n" {
+		t.Errorf("the child said %q; want that it has finished", out.String())
 	}
 }
 

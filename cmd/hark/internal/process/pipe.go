@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -41,8 +42,9 @@ func (p *OutputPipe) Read(buffer []byte) (int, error) {
 }
 
 // Finish closes the pipe of a program that has ended, and keeps the unread output
-// for Read. It waits up to a second for other processes that still write to it.
-func (p *OutputPipe) Finish() {
+// for Read. It waits up to a second for other processes that still write to it,
+// and returns true if it has closed the pipe before they did.
+func (p *OutputPipe) Finish() (wasKeptOpen bool) {
 	_ = p.WriteEnd.Close()
 
 	// Closing this end interrupts a read that waits for such a process.
@@ -51,15 +53,18 @@ func (p *OutputPipe) Finish() {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	rest, _ := io.ReadAll(io.LimitReader(p.source, maxLateOutput))
+	rest, err := io.ReadAll(io.LimitReader(p.source, maxLateOutput))
 	p.source = bytes.NewReader(rest)
 	_ = p.readEnd.Close()
+	return err != nil || len(rest) == maxLateOutput
 }
 
 // outputCopier copies the output of a program to writers that are not files.
 type outputCopier struct {
 	pipes   []*OutputPipe
 	running sync.WaitGroup
+
+	wasKeptOpen atomic.Bool // set by finish if that is true of any pipe
 }
 
 // connect returns what the program must write to, so that w gets its output.
@@ -80,7 +85,11 @@ func (c *outputCopier) connect(w io.Writer) (io.Writer, error) {
 // finish returns when the writers have all output of a program that has ended.
 func (c *outputCopier) finish() {
 	for _, pipe := range c.pipes {
-		c.running.Go(pipe.Finish)
+		c.running.Go(func() {
+			if wasKeptOpen := pipe.Finish(); wasKeptOpen {
+				c.wasKeptOpen.Store(true)
+			}
+		})
 	}
 	c.running.Wait()
 }

@@ -9,6 +9,13 @@ import (
 	"time"
 )
 
+func TestOutputWasKeptOpen_isTrueForAChildThatFloodsIt(t *testing.T) {
+	p := start(t, Spec{Path: "/bin/sh", Args: []string{"-c", "yes &"}, Stdout: io.Discard})
+	if err := p.Wait(t.Context(), patience); err != nil || !p.OutputWasKeptOpen() {
+		t.Errorf("Wait: %v, OutputWasKeptOpen: %t", err, p.OutputWasKeptOpen())
+	}
+}
+
 func TestStart_losesNoOutputToASlowWriter(t *testing.T) {
 	reader, writer := io.Pipe()
 	script := "echo first; sleep 0.1; echo last"
@@ -25,5 +32,8 @@ func TestStart_losesNoOutputToASlowWriter(t *testing.T) {
 	time.Sleep(2 * linger)
 	if got, _ := io.ReadAll(reader); !strings.HasSuffix(string(got), "last\n") {
 		t.Errorf("the output is %q; want both lines", got)
+	}
+	if p.OutputWasKeptOpen() {
+		t.Error("the slow writer was taken for a process that keeps the output open")
 	}
 }

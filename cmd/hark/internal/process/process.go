@@ -6,6 +6,7 @@ import (
 	"io"
 	"os/exec"
 	"runtime"
+	"sync/atomic"
 	"time"
 )
 
@@ -54,6 +55,10 @@ type Process struct {
 	output outputCopier
 	ended  chan struct{} // closed when the whole group has ended
 	err    error         // how the program ended; valid once ended is closed
+
+	// isTerminating is set from the moment when Terminate asks the group to end
+	// until it has killed the group.
+	isTerminating atomic.Bool
 }
 
 // Start starts a program. After an error nothing is left running.
@@ -96,6 +101,14 @@ func (p *Process) run(s Spec, started chan<- error) {
 		// The exit code was 0, but another process keeps the input open.
 		p.err = nil
 	}
+
+	// A shell ends as soon as Terminate asks it to, but its children may use the
+	// whole time until the kill. They need their output meanwhile, and may take a
+	// second signal as the order to give up.
+	for p.isTerminating.Load() && p.group.hasLeftovers() {
+		time.Sleep(pollPause)
+	}
+
 	p.output.finish()
 	p.endLeftovers()
 }
@@ -142,6 +155,11 @@ func (p *Process) Ended() <-chan struct{} { return p.ended }
 // is closed.
 func (p *Process) Err() error { return p.err }
 
+// OutputWasKeptOpen reports whether another process still had the program's
+// output open when the copying of that output ended, normally a second after the
+// program. It must not be called before Ended is closed.
+func (p *Process) OutputWasKeptOpen() bool { return p.output.wasKeptOpen.Load() }
+
 // Wait waits for the end of the group and returns Err. If ctx ends first, it asks
 // the group to end (SIGTERM, on Windows CTRL_BREAK), kills it after killAfter, and
 // returns the cause of ctx.
@@ -158,6 +176,7 @@ func (p *Process) Wait(ctx context.Context, killAfter time.Duration) error {
 // Terminate asks the group to end, kills it after killAfter, and returns when
 // it has ended.
 func (p *Process) Terminate(killAfter time.Duration) {
+	p.isTerminating.Store(true)
 	p.group.terminate()
 
 	timer := time.NewTimer(killAfter)
@@ -166,6 +185,7 @@ func (p *Process) Terminate(killAfter time.Duration) {
 	case <-p.ended:
 	case <-timer.C:
 		p.group.kill()
+		p.isTerminating.Store(false)
 		<-p.ended
 	}
 }

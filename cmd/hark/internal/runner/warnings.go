@@ -35,7 +35,8 @@ func (r *reporter) recordIfNew(problem string) bool {
 	return true
 }
 
-// Warn implements hook.Output. It prints the hint about stdout only once.
+// Warn implements hook.Output. It prints the hints about stdout and about child
+// processes only once.
 func (r *reporter) Warn(warning hook.Warning) {
 	switch warning {
 	case hook.StrayAnswer:
@@ -43,6 +44,10 @@ func (r *reporter) Warn(warning hook.Warning) {
 	case hook.AnswerOnStdout:
 		if r.recordIfNew("answer on stdout") {
 			r.env.Warn(r.env.Say(text.AnswerOnStdout), text.TryResultPath)
+		}
+	case hook.ChildNotAwaited:
+		if r.recordIfNew("child not awaited") {
+			r.env.Warn(r.env.Say(text.ChildNotAwaited), text.TryWaitOrSetsid)
 		}
 	}
 }
