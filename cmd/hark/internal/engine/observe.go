@@ -225,7 +225,8 @@ func (e *Engine) Requeue(k controller.Key) error {
 	box := e.mailboxes.At(k)
 	cause := controller.CauseWithoutObject(telemetry.ReasonProgram)
 	switch {
-	case !e.worksOn(k):
+	case !e.worksOn(k), !e.core.WorksOn(k):
+		// Only the controller knows whether the term is suspended.
 		return fmt.Errorf("%s: %w", k, controller.ErrNotWorking)
 	case box == nil:
 		return fmt.Errorf("%s: there is no such object", k)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -146,6 +147,28 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		if s := w.end(); s.Done != 2 || len(s.ParkedKeys) != 1 {
 			t.Errorf("the summary is %+v", s)
 		}
+	})
+}
+
+func TestRequeue_isRefusedWhileTheLeaseIsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		w := replica(t, server, settings{}, nil)
+		w.set(pods, "a")
+		w.expectRuns(1)
+		k := controller.Key{Resource: "pods", Key: keyOf("a")}
+
+		lift := server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
+		time.Sleep(time.Minute)
+		if err := w.engine.Requeue(k); !errors.Is(err, controller.ErrNotWorking) {
+			t.Errorf("Requeue: %v; want ErrNotWorking", err)
+		}
+
+		lift()
+		time.Sleep(time.Minute)
+		w.expectRuns(1)
+		rig.Must(t, w.engine.Requeue(k))
+		w.expectRuns(2)
 	})
 }
 
