@@ -41,8 +41,9 @@ type Failure struct {
 }
 
 // onlyRequestsRun reports whether f is a placeholder that gives its key a fresh
-// run in the next process. It is saved for a parked key whose object has
-// changed since, and State.RetryParked turns each parked key into one.
+// run in the next process. It is saved for an interrupted run, and for a parked
+// key whose object has changed since. State.RetryParked turns each parked key
+// into one.
 func (f Failure) onlyRequestsRun() bool { return f.Tries == 0 && f.Parked.IsZero() }
 
 // failureOf returns the failure of a reconcile whose Err is not nil.
@@ -67,9 +68,10 @@ func (f Failure) asRestored() error {
 
 func compareFailures(a, b Failure) int { return resourcekey.Compare(a.Key, b.Key) }
 
-// Failures returns the failures of existing objects, sorted by key, for
-// Options.State of a later process. Until all objects are listed, it includes
-// the failures of Options.State whose objects have not arrived.
+// Failures returns the failures and the interrupted runs of existing objects,
+// sorted by key, for Options.State of a later process. Until all objects are
+// listed, it includes the failures of Options.State whose objects have not
+// arrived.
 func (e *Engine) Failures() []Failure {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -84,7 +86,8 @@ func (e *Engine) Failures() []Failure {
 
 	for k, box := range e.mailboxes.All() {
 		inst := box.present
-		if inst == nil || !inst.hasFailed() {
+		isUndone := inst != nil && (inst.hasFailed() || inst.result == interrupted)
+		if !isUndone {
 			continue
 		}
 
@@ -97,10 +100,12 @@ func (e *Engine) Failures() []Failure {
 
 		// A parked object that has changed since needs another run. If it were
 		// saved as parked with its new version, the next process would see no
-		// change. So save a placeholder instead: see onlyRequestsRun.
+		// change. So save a placeholder instead: see onlyRequestsRun. An interrupted
+		// run gets one too, because --on or --when may not select its object again.
 		f := inst.failure
 		hasChangedSince := inst.hasChanges() || box.isRunning(inst)
-		if inst.result == parked && hasChangedSince {
+		isWoken := inst.result == parked && hasChangedSince
+		if isWoken || inst.result == interrupted {
 			f = Failure{Key: k}
 		}
 		f.UID = inst.object.UID()

@@ -131,6 +131,50 @@ func TestState_keepsKeysThatNeedAChangeOverARestart(t *testing.T) {
 	}
 }
 
+func TestState_keepsARunThatAStopHasInterrupted(t *testing.T) {
+	saved := SavedKey{Resource: "pods", Namespace: "default", Name: "a", ResourceVersion: "1", Tries: 1}
+	parked := saved
+	parked.Parked = time.Unix(1, 0)
+
+	for name, keys := range map[string][]SavedKey{
+		"a first run":           nil,
+		"a retry":               {saved},
+		"a run of a parked key": {parked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := settings{
+				On:    map[watch.EventType]bool{watch.EventModified: true}, // an existing object causes no run
+				State: &State{Keys: keys},
+			}
+			options.Save = func(s *State) error { options.State = s; return nil }
+
+			synctest.Test(t, func(t *testing.T) {
+				w := begin(t, options, func(ctx context.Context, _ *hook.Request) (hook.Result, error) {
+					<-ctx.Done()
+					return hook.Result{}, context.Cause(ctx)
+				})
+				w.deliver(pods, "a", watch.CauseInitial)
+				w.synced()
+				w.set(pods, "a")
+				w.expectRuns(1)
+				if s := w.end(); s.Interrupted != 1 {
+					t.Errorf("summary %+v; want 1 interrupted", s)
+				}
+			})
+
+			synctest.Test(t, func(t *testing.T) {
+				w := begin(t, options, nil)
+				w.deliver(pods, "a", watch.CauseInitial)
+				w.synced()
+				synctest.Wait()
+				if s := w.end(); s.Done != 1 || len(options.State.Keys) != 0 {
+					t.Errorf("summary %+v, state %+v; want 1 done, and nothing kept", s, options.State)
+				}
+			})
+		})
+	}
+}
+
 func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	var kept *State
 	options := settings{

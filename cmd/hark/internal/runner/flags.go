@@ -111,8 +111,8 @@ func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
 		"只显示会运行什么、为什么，并不运行"))
 
 	flags.StringVar(&f.State, "state", "", env.Pick(
-		"Keep parked objects and failure counts in this `file`",
-		"把搁置的对象和失败次数保存在此`文件`中"))
+		"Keep failed, parked and interrupted objects in this `file`",
+		"把失败、搁置和运行被中断的对象保存在此`文件`中"))
 	flags.BoolVar(&f.retryParked, "retry-parked", false, env.Pick(
 		"Run the parked objects of --state again",
 		"重新运行 --state 中搁置的对象，即使它们没有变化"))
