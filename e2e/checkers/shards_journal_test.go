@@ -15,7 +15,7 @@ import (
 	"github.com/gocampus/hark"
 )
 
-const ruleCleanupOnlyAfterDeletion = "only a deletion causes a clean-up"
+const ruleCleanupOnlyAfterDeletion = "only a deletion causes a cleanup"
 
 // entry is one line of the journal that all replicas write.
 type entry struct {
@@ -144,7 +144,7 @@ func (s *shardsChecker) findOutdatedKeys() []string {
 //
 //   - no cache has reported an object as absent because its shard or namespace moved;
 //   - the reconciles of a key have not overlapped, and have created no child twice;
-//   - each deleted object has had its clean-up, and no living one.
+//   - each deleted object has had its cleanup, and no living one.
 func (s *shardsChecker) judgeJournal() {
 	entries := s.readJournal()
 	for _, e := range entries {
@@ -211,7 +211,7 @@ func (s *shardsChecker) judgeCleanups(entries []entry) {
 		if e.Type != cleanedUp {
 			continue
 		}
-		s.amounts.increment("clean-ups")
+		s.amounts.increment("cleanups")
 		delete(needsCleanup, e.UID)
 		if !s.deletions.beganBefore(e.UID, e.Time) {
 			s.violate(ruleCleanupOnlyAfterDeletion, "%s in process %d at %s", e.Key, e.Process, e.Time)
@@ -223,6 +223,6 @@ func (s *shardsChecker) judgeCleanups(entries []entry) {
 		delete(needsCleanup, object.GetUID())
 	}
 	for uid, key := range needsCleanup {
-		s.violate("each deleted object has had its clean-up", "%s with UID %s", key, uid)
+		s.violate("each deleted object has had its cleanup", "%s with UID %s", key, uid)
 	}
 }

@@ -112,7 +112,7 @@ func (s *shardsChecker) run() {
 	s.killReplicas()
 	s.judgeJournal()
 
-	s.requireAmounts("changes", "reconciles", "keys that moved", "clean-ups", "children",
+	s.requireAmounts("changes", "reconciles", "keys that moved", "cleanups", "children",
 		faultPrefix+"processes")
 	s.requireNoViolation()
 }

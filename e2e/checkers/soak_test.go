@@ -83,7 +83,7 @@ type soakChecker struct {
 	// seen has what the last reconcile of a key has read. It lacks a key that
 	// runs, or waits for a retry.
 	seen map[hark.Key]string
-	// needsCleanup has the Widgets that have had a reconcile and no clean-up.
+	// needsCleanup has the Widgets that have had a reconcile and no cleanup.
 	needsCleanup map[types.UID]hark.Key
 }
 
@@ -201,7 +201,7 @@ func errorWithSecrets(inputs []input) error {
 func (s *soakChecker) cleanUp(
 	_ context.Context, _ *hark.Cache, key hark.Key, object *unstructured.Unstructured,
 ) (hark.Result, error) {
-	s.amounts.increment("clean-ups")
+	s.amounts.increment("cleanups")
 	if !s.deletions.beganBefore(object.GetUID(), time.Now()) {
 		s.violate(ruleCleanupOnlyAfterDeletion, "%s", key)
 	}
@@ -326,7 +326,7 @@ func (s *soakChecker) changeInput(r *random, writer *api, namespace string) {
 }
 
 // findOutdatedKeys compares what the reconciles have seen with the server. It
-// also finds missing clean-ups.
+// also finds missing cleanups.
 func (s *soakChecker) findOutdatedKeys() []string {
 	stored := map[resource][]unstructured.Unstructured{}
 	for _, r := range []resource{widgets, configMaps, secrets, serviceAccounts} {
@@ -353,7 +353,7 @@ func (s *soakChecker) findOutdatedKeys() []string {
 
 	for uid, key := range s.needsCleanup {
 		if !exists[uid] {
-			found = append(found, fmt.Sprintf("%s is gone without a clean-up", key))
+			found = append(found, fmt.Sprintf("%s is gone without a cleanup", key))
 		}
 	}
 	return found

@@ -320,7 +320,7 @@ func TestRecord_deletesItsDocumentsDespiteCrashes(t *testing.T) {
 		if batch == 0 {
 			pods = []*jobPod{start(), start()}
 		}
-		j.await("a clean-up", func() bool { return len(store.all()) < count })
+		j.await("a cleanup", func() bool { return len(store.all()) < count })
 		i := rng.IntN(2)
 		t.Logf("killing replica %d with %d documents left", i, len(store.all()))
 		pods[i].end(syscall.SIGKILL)

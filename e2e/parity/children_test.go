@@ -148,6 +148,6 @@ var finalizer = scenario{
 		for _, task := range tasks {
 			w.awaitDeletion(task)
 		}
-		w.record("time of the clean-up", begin)
+		w.record("time of the cleanup", begin)
 	},
 }

@@ -446,7 +446,7 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 		o.Finalizer.Cleanup = func(
 			context.Context, *hark.Cache, hark.Key, *corev1.ConfigMap,
 		) (hark.Result, error) {
-			seen.Add("clean-up")
+			seen.Add("cleanup")
 			return hark.Result{}, nil
 		}
 		manager := w.ManagerWith(hark.ManagerOptions{Namespaces: webTeam, Logger: rig.LogWarningsTo(&logged)})
@@ -464,7 +464,7 @@ func TestScope_namesTheFinalizersThatItLeavesAndCleansUpAtTheReturn(t *testing.T
 
 		labelTenant(t, w, "goes", true)
 		rig.Settle(time.Second)
-		seen.Want(t, "clean-up")
+		seen.Want(t, "cleanup")
 		if err := w.Get(t.Context(), mapIn("goes")); !apierrors.IsNotFound(err) {
 			t.Errorf("Get: %v; want that the object is gone", err)
 		}

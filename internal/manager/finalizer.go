@@ -135,7 +135,7 @@ func (c *Controller) reportLostCleanups(keys []controller.Key, reason error) {
 		reason = errors.New("this process has stopped working on the key")
 	}
 	for _, key := range keys {
-		c.log().Error("object is gone, and its clean-up is given up",
+		c.log().Error("object is gone, and its cleanup is given up",
 			"key", key.Key, "reason", reason,
 			"hint", "delete what the controller has created for it by hand")
 	}

@@ -100,7 +100,7 @@ func (c *Controller) run(ctx context.Context) error {
 	// Objects that are gone without their cleanup make Run fail too.
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return errors.Join(err, controller.Unfinished("without a clean-up", c.lostCleanups))
+	return errors.Join(err, controller.Unfinished("without a cleanup", c.lostCleanups))
 }
 
 // connect waits until the server has all required kinds, starts their

@@ -60,7 +60,7 @@ func (h *history) checkStored(r *reconcile, s state) {
 // checkEnd checks that a reconcile has read nothing older than what the earlier
 // reconciles of its key have handled. since is the start of its replica.
 func (h *history) checkEnd(r *reconcile, since time.Duration) {
-	if r.presence == cleanup || r.readNothing { // checkFinalizer has checked the order of clean-ups
+	if r.presence == cleanup || r.readNothing { // checkFinalizer has checked the order of cleanups
 		return
 	}
 
@@ -353,20 +353,20 @@ func (r *replica) checkStop(err error) {
 	switch {
 	case len(r.givenUp) > 0 && !isUnfinished(err):
 		r.violations.add("wrong result of Run",
-			"%s returned %v; it gave up clean-ups at %v", r.name, err, r.givenUp)
+			"%s returned %v; it gave up cleanups at %v", r.name, err, r.givenUp)
 	case r.happened(stop.from-recoveryTime, stop.to, watchFault, linkFault):
 	case took > r.DrainTimeout+startTime:
 		r.violations.add("slow stop", "%s took %v", r.name, took)
 	case took >= r.DrainTimeout, err == nil:
 	case len(r.givenUp) == 0:
 		r.violations.add("wrong result of Run", "%s returned %v after %v", r.name, err, took)
-	// A stop waits only for a few retries, so it may give up a failing clean-up.
+	// A stop waits only for a few retries, so it may give up a failing cleanup.
 	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(closingSince):
 		r.violations.add("stop gave up early", "%s returned %v after %v", r.name, err, took)
 	}
 }
 
-// cleanupFailedSince reports whether a clean-up of the replica has failed, at a time or later.
+// cleanupFailedSince reports whether a cleanup of the replica has failed, at a time or later.
 func (r *replica) cleanupFailedSince(from time.Duration) bool {
 	for _, call := range slices.Concat(slices.Collect(maps.Values(r.reconciles))...) {
 		own := call.replica == r.name && call.presence == cleanup

@@ -64,7 +64,7 @@ type combination struct {
 	ReconcileTime time.Duration // at most
 	LongReconcile time.Duration // of a single reconcile
 	Failures      bool          // reconciles fail, panic, park their keys and return RequeueAfter
-	StopsSilently bool          // a cancelled reconcile or clean-up returns nil, with its work undone
+	StopsSilently bool          // a cancelled reconcile or cleanup returns nil, with its work undone
 	MaxTries      int
 	DrainTimeout  time.Duration
 

@@ -23,7 +23,7 @@
 //     that is mapped to it, even if the mapping has failed for a while.
 //   - A reconcile follows each failure, RequeueAfter and Enqueue, while the
 //     term lasts.
-//   - In a third of the seeds, a cancelled reconcile or clean-up returns nil
+//   - In a third of the seeds, a cancelled reconcile or cleanup returns nil
 //     before its work is done. That work is repeated, and no finalizer is
 //     removed for it.
 //   - No key is reconciled twice at once, also beside a stuck reconcile of a
@@ -53,9 +53,9 @@
 //   - At rest, a process has exactly the objects of its namespaces and shards,
 //     and no watch for others. Reads of others are errors.
 //   - A forbidden namespace does not stop the work in the others.
-//   - With a finalizer, each reconciled object gets its clean-up, whatever
+//   - With a finalizer, each reconciled object gets its cleanup, whatever
 //     happens. No living object gets one, none stays terminating, and the
-//     finalizers of others stay (finalizer_test.go). The clean-ups of a
+//     finalizers of others stay (finalizer_test.go). The cleanups of a
 //     namespace that has left wait for its return.
 //   - With Needed, only an object that has needed the finalizer gets it, and
 //     keeps it. With SelectedOnly, nothing is watched or cleaned up outside of
@@ -64,7 +64,7 @@
 //     its controller.
 //   - With EveryReplica, a controller sees all changes in each process, whoever
 //     has the Leases.
-//   - An object that vanishes despite its finalizer gets its clean-up from the
+//   - An object that vanishes despite its finalizer gets its cleanup from the
 //     term that has reconciled it. A clean stop runs it too, or reports it in
 //     the log and with ErrUnfinished.
 //   - When a controller stops, the others keep getting their events. It leaves

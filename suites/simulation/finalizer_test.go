@@ -42,16 +42,16 @@ type finalizerHistory struct {
 	// released is the serial of the last living, unselected state that lost the finalizer by hand, or 0.
 	// The controller may forget the object then.
 	released int
-	// exposed is set when the object was deleted, and no finalizer guaranteed its clean-up any more.
+	// exposed is set when the object was deleted, and no finalizer guaranteed its cleanup any more.
 	exposed *exposure
 }
 
-// exposure is the time from which only the memory of a process knows of a clean-up.
+// exposure is the time from which only the memory of a process knows of a cleanup.
 type exposure struct {
 	at time.Duration
 	// witness is the term that had the key then, if it had the time to see that. Otherwise it is zero.
 	witness term
-	givenUp bool // a process has logged that the clean-up is lost
+	givenUp bool // a process has logged that the cleanup is lost
 }
 
 // Changes.
@@ -191,7 +191,7 @@ func (s *scenario) dropParents() {
 	})
 }
 
-// stopAfterVanishing stops a replica that alone knows of some clean-ups. One
+// stopAfterVanishing stops a replica that alone knows of some cleanups. One
 // may take longer than the stop allows.
 func (s *scenario) stopAfterVanishing() {
 	r := pick(s.random, s.live...)
@@ -322,7 +322,7 @@ func (h *history) noteExposure(s state) {
 	})
 }
 
-// noteGivenUp notes the log line about a lost clean-up. key is namespace/name.
+// noteGivenUp notes the log line about a lost cleanup. key is namespace/name.
 func (h *history) noteGivenUp(key string) {
 	for _, i := range h.ids {
 		if i.String() != parents+"/"+key {
@@ -331,7 +331,7 @@ func (h *history) noteGivenUp(key string) {
 
 		if !slices.ContainsFunc(h.writes[i], func(w write) bool { return w.deleted }) {
 			h.violations.add("live object given as removed",
-				"the clean-up of %v is given up at %v", i, h.now())
+				"the cleanup of %v is given up at %v", i, h.now())
 		}
 		for _, w := range h.writes[i] {
 			if e := h.finalizerHistories[w.uid].exposed; e != nil {
@@ -343,7 +343,7 @@ func (h *history) noteGivenUp(key string) {
 
 // Checks.
 
-// checkFinalizer checks a reconcile or a clean-up that begins.
+// checkFinalizer checks a reconcile or a cleanup that begins.
 func (h *history) checkFinalizer(r *reconcile) {
 	if r.presence == absent {
 		h.violations.add("nil despite a finalizer", "%v", r)
@@ -358,7 +358,7 @@ func (h *history) checkFinalizer(r *reconcile) {
 		case same && earlier.presence == cleanup:
 			cleanedUp = cleanedUp || earlier.outcome == succeeded
 			if r.presence == present {
-				h.violations.add("reconcile after a clean-up", "%v; after %v", r, earlier)
+				h.violations.add("reconcile after a cleanup", "%v; after %v", r, earlier)
 			}
 		case !same && earlier.parent.serial > p.serial:
 			h.violations.add("call for a replaced object", "%v; after %v", r, earlier)
@@ -373,7 +373,7 @@ func (h *history) checkFinalizer(r *reconcile) {
 	h.checkWasNeeded(h.violations, p)
 	if r.presence == cleanup && !h.finalizerHistories[p.uid].tampered &&
 		h.anyState(p, func(s state) bool { return s.deleted && h.isAbandoned(s) }) {
-		h.violations.add("clean-up despite SelectedOnly", "%v", r)
+		h.violations.add("cleanup despite SelectedOnly", "%v", r)
 	}
 
 	mayLack := cleanedUp || h.finalizerHistories[p.uid].tampered
@@ -385,7 +385,7 @@ func (h *history) checkFinalizer(r *reconcile) {
 	}
 
 	if now := h.newest(p.id); r.presence == cleanup && now.exists() && now.uid == p.uid {
-		h.violations.add("clean-up of a living object", "%v", r)
+		h.violations.add("cleanup of a living object", "%v", r)
 	}
 }
 
@@ -412,7 +412,7 @@ func (h *history) checkNeverHadFinalizer(v violations, s state) {
 	}
 }
 
-// checkCleanups checks the finalizers of the living parents at rest, and the clean-ups of the deleted ones.
+// checkCleanups checks the finalizers of the living parents at rest, and the cleanups of the deleted ones.
 func (h *history) checkCleanups(v violations) {
 	for _, i := range h.ids {
 		if i.kind != parents {
@@ -463,7 +463,7 @@ func (h *history) lastProtectedCall(s state) *reconcile {
 	return nil
 }
 
-// checkCleanup checks that a deleted object has had a successful clean-up, if it needs one.
+// checkCleanup checks that a deleted object has had a successful cleanup, if it needs one.
 func (h *history) checkCleanup(v violations, s state) {
 	if h.hadCleanup(s, succeeded) {
 		return
@@ -471,15 +471,15 @@ func (h *history) checkCleanup(v violations, s state) {
 
 	l, last := h.finalizerHistories[s.uid], h.lastProtectedCall(s)
 	if h.hadCleanup(s, cutShort) && !l.tampered && !h.hasFinalizer(s) {
-		v.add("finalizer removed for an unfinished clean-up", "%v", s)
+		v.add("finalizer removed for an unfinished cleanup", "%v", s)
 		return
 	}
 
-	// The empty cases are those in which a missing clean-up is excused.
+	// The empty cases are those in which a missing cleanup is excused.
 	switch e := l.exposed; {
 	case e == nil:
 		if last != nil || l.inherited {
-			v.add("clean-up lost", "%v, after %v", s, last)
+			v.add("cleanup lost", "%v, after %v", s, last)
 		}
 	case last == nil, e.givenUp:
 	case last.parent.serial < l.released, h.mayHaveLeft(s.namespace, last.at):
@@ -487,18 +487,18 @@ func (h *history) checkCleanup(v violations, s state) {
 		return later.serial > last.parent.serial && h.isAbandoned(later)
 	}):
 	case h.lasts(last.term), h.endedCleanly(last.term, e):
-		v.add("clean-up of a vanished object lost", "%v at %v, after %v", s, e.at, last)
+		v.add("cleanup of a vanished object lost", "%v at %v, after %v", s, e.at, last)
 	}
 }
 
-// hadCleanup reports whether the object with the UID of a state has had a clean-up with an outcome.
+// hadCleanup reports whether the object with the UID of a state has had a cleanup with an outcome.
 func (h *history) hadCleanup(s state, outcome string) bool {
 	return slices.ContainsFunc(h.reconciles[s.id], func(r *reconcile) bool {
 		return r.parent.uid == s.uid && r.presence == cleanup && r.outcome == outcome
 	})
 }
 
-// endedCleanly reports whether a term that has ended had the chance to run a clean-up, or to report it.
+// endedCleanly reports whether a term that has ended had the chance to run a cleanup, or to report it.
 func (h *history) endedCleanly(t term, e *exposure) bool {
 	stoppedAtOnce := h.happened(e.at, e.at, stopped) // before the watch could deliver the event
 	return e.witness == t && !stoppedAtOnce &&

@@ -105,8 +105,8 @@ type write struct {
 // How the controller presents a parent to a reconcile.
 const (
 	present = "present"
-	absent  = "absent"   // Reconcile gets nil
-	cleanup = "clean-up" // Cleanup gets the object
+	absent  = "absent"  // Reconcile gets nil
+	cleanup = "cleanup" // Cleanup gets the object
 )
 
 // The outcomes of a reconcile.

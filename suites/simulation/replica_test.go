@@ -29,7 +29,7 @@ type replica struct {
 	hang        time.Duration   // is how long the next reconcile ignores the end of its context
 	pausedUntil time.Duration
 	stopping    *incident
-	givenUp     []time.Duration // when it has logged that a clean-up is lost
+	givenUp     []time.Duration // when it has logged that a cleanup is lost
 	dead        bool            // nothing that it does counts any more
 }
 
@@ -362,7 +362,7 @@ func (l logHandler) Handle(_ context.Context, record slog.Record) error {
 		if l.Finalizer {
 			l.failedRequests[l.name]++
 		}
-	case "object is gone, and its clean-up is given up":
+	case "object is gone, and its cleanup is given up":
 		l.givenUp = append(l.givenUp, l.now())
 		l.noteGivenUp(attrs[slices.IndexFunc(attrs, func(a slog.Attr) bool {
 			return a.Key == "key"

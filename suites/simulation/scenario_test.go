@@ -164,7 +164,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 		}
 	}
 
-	// The clean-ups of a namespace that has left wait for its return, so they can
+	// The cleanups of a namespace that has left wait for its return, so they can
 	// be checked only after that.
 	if c.Scope != "" && !s.hasFailed() {
 		s.setInScope(true, namespaces...)
@@ -172,7 +172,7 @@ func simulate(t *testing.T, seed uint64, report func(*history)) {
 	}
 
 	// The parents that have left the selection still have the finalizer, so
-	// deleting them must cause clean-ups too.
+	// deleting them must cause cleanups too.
 	if c.Finalizer && !s.hasFailed() {
 		s.editAll(func(o state) bool { return o.kind == parents && !s.selects(o) }, remove)
 		s.rest()
@@ -607,7 +607,7 @@ func (s *scenario) cutOffBusy() {
 }
 
 // renewLateDuring changes a parent, and cuts all replicas off during the long
-// reconcile or clean-up that follows. That cancels it, but the fault usually ends
+// reconcile or cleanup that follows. That cancels it, but the fault usually ends
 // before the Lease expires, so the same term resumes. It then checks the result.
 func (s *scenario) renewLateDuring(parent id, change func(*state)) {
 	s.locked(func() {

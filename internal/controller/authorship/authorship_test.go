@@ -220,7 +220,7 @@ func TestOwnChanges_doNotKeepACleanupWaiting(t *testing.T) {
 
 		rig.Settle(time.Minute)
 		if names, _ := s.Take(); len(names) != 1 {
-			t.Errorf("%d clean-ups; want 1", len(names))
+			t.Errorf("%d cleanups; want 1", len(names))
 		}
 	})
 }

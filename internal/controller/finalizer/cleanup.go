@@ -55,7 +55,7 @@ func (f *Finalizer) finalize(
 	if r.Object == nil {
 		whole, err := s.fetch(ctx, object)
 		if err != nil {
-			return workqueue.Result{}, requestErrorf("read the object for its clean-up: %w", err)
+			return workqueue.Result{}, requestErrorf("read the object for its cleanup: %w", err)
 		}
 		if whole == nil {
 			// The object is gone, and the event of that will queue the key.
@@ -121,13 +121,13 @@ func checkCompletion(ctx context.Context, result workqueue.Result) error {
 	switch {
 	case ctx.Err() != nil:
 		// Many loops just stop when their context ends, without an error.
-		return fmt.Errorf("the clean-up may be incomplete, because its context has ended (%w): "+
+		return fmt.Errorf("the cleanup may be incomplete, because its context has ended (%w): "+
 			"if that recurs, work in shorter steps with RequeueAfter, or raise the limit "+
 			"that was reached (Timeout, DrainTimeout or RenewDeadline)", context.Cause(ctx))
 	case result.RequeueAfter < 0:
 		// time.Until returns such a value for a time that has just passed.
-		return errors.New("the clean-up has returned a negative RequeueAfter: " +
-			"return a positive one to be called again, or 0 if the clean-up is complete")
+		return errors.New("the cleanup has returned a negative RequeueAfter: " +
+			"return a positive one to be called again, or 0 if the cleanup is complete")
 	}
 	return nil
 }

@@ -378,7 +378,7 @@ func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
 
 			f.cleanup = func() (hark.Result, error) { return hark.Result{}, second }
 			if err := stop(); errors.Is(err, hark.ErrUnfinished) != (second != nil) {
-				t.Errorf("Run = %v after a clean-up with %v", err, second)
+				t.Errorf("Run = %v after a cleanup with %v", err, second)
 			}
 		})
 	}
@@ -397,7 +397,7 @@ func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
 		rig.Settle(time.Second)
 		f.calls.Want(t, "a deleted, a deleted")
 
-		// After maxSuccessorWait the clean-up is abandoned, and the new object is
+		// After maxSuccessorWait the cleanup is abandoned, and the new object is
 		// reconciled.
 		f.want("a deleted, reconcile true", rig.Finalizer)
 

@@ -44,7 +44,7 @@ func TestFinalizer_retriesACleanupAtAStopAfterAnEarlierReconcileIsParked(t *test
 
 		rig.Must(t, stop())
 		if cleanups != 2 {
-			t.Errorf("%d clean-ups; want 2", cleanups)
+			t.Errorf("%d cleanups; want 2", cleanups)
 		}
 	})
 }

@@ -177,7 +177,7 @@ func TestStop_runsWaitingCleanupsOrNamesThem(t *testing.T) {
 			}
 			if s := f.result; s.HasFailures() || len(s.FailingKeys) > 0 ||
 				s.NotRun != len(s.WaitingCleanups) || s.NotRun < wantLeft {
-				t.Errorf("--grace %v: summary %+v; want that the clean-ups count as not run", grace, s)
+				t.Errorf("--grace %v: summary %+v; want that the cleanups count as not run", grace, s)
 			}
 		})
 	}

@@ -192,7 +192,7 @@ func (e *Engine) whyRefused(kind *kube.Kind, object *wire.Object) error {
 // errCleanupUnfinished fails a cleanup that asks for a later run, for which
 // Options.Once does not wait.
 var errCleanupUnfinished = errors.New(
-	"the clean-up is unfinished: the program has answered with requeueAfter")
+	"the cleanup is unfinished: the program has answered with requeueAfter")
 
 // cleanupCause returns the cause of a cleanup, which the program sees as a
 // deletion.

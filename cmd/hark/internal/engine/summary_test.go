@@ -89,10 +89,10 @@ func TestSummary_countsAnUnselectedObjectByItsCleanup(t *testing.T) {
 		doneBefore   int
 		done, undone int
 	}{
-		"all succeeds":       {doneBefore: 1, done: 1},
-		"the run fails":      {fails: []watch.EventType{watch.EventAdded}, done: 1},
-		"the clean-up fails": {fails: []watch.EventType{watch.EventDeleted}, doneBefore: 1, undone: 1},
-		"unselect succeeds":  {settings: settings{On: onUnselect}, doneBefore: 1, done: 1},
+		"all succeeds":      {doneBefore: 1, done: 1},
+		"the run fails":     {fails: []watch.EventType{watch.EventAdded}, done: 1},
+		"the cleanup fails": {fails: []watch.EventType{watch.EventDeleted}, doneBefore: 1, undone: 1},
+		"unselect succeeds": {settings: settings{On: onUnselect}, doneBefore: 1, done: 1},
 		"unselect fails": {
 			settings: settings{On: onUnselect},
 			fails:    []watch.EventType{hook.Unselected},

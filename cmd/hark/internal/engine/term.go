@@ -219,7 +219,7 @@ func (e *Engine) reportLostCleanups(keys []controller.Key) {
 			box.dropFinalizerOnly()
 		}
 		e.uncount(k)
-		e.abandon(Failure{Key: k, Error: "the object is gone, and its clean-up is given up"})
+		e.abandon(Failure{Key: k, Error: "the object is gone, and its cleanup is given up"})
 	}
 	e.mu.Unlock()
 

@@ -74,7 +74,7 @@ func TestFinalizer_staysUntilARealCleanupHasFinished(t *testing.T) {
 
 	c.do(c.Delete(t.Context(), c.node()))
 	c.once(finalizerFlag+"--dry-run", "ok", cmdutil.ExitDone, 1)
-	c.once(finalizerFlag, later, cmdutil.ExitError, 1).says("the clean-up is unfinished")
+	c.once(finalizerFlag, later, cmdutil.ExitError, 1).says("the cleanup is unfinished")
 	c.once(finalizerFlag+"-l other", "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
 }
 
