@@ -24,8 +24,8 @@ type Finalizer[T any] struct {
 	//
 	// The cleanup is complete, and the controller removes the finalizer, when
 	// Cleanup returns a zero Result and no error before its context ends. A
-	// positive RequeueAfter asks for another call. Two other results count as
-	// errors, because work may be left:
+	// positive RequeueAfter asks for another call, so return one to hold the
+	// deletion up. Two other results count as errors, because work may be left:
 	//
 	//   - A zero Result and no error after the context has ended. So a Cleanup
 	//     that always outlasts Options.Timeout never completes, and neither does

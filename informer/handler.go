@@ -15,6 +15,10 @@ import (
 // may be nil. They may keep their objects, but must not modify them, as in
 // client-go.
 //
+// A read of another informer fails while that informer is stale, and the event
+// does not come again. So enqueue a key, and read in a worker that can retry, or
+// set AllowStale for the other informer.
+//
 // If T is a kube.View, an update from the watch that changes none of its fields
 // is skipped. The functions may still get an unchanged view after a relist, a
 // resync, or a merge (see MaxPending).

@@ -13,7 +13,7 @@ import (
 // be dropped, because each term begins by queueing every key.
 
 // ErrNotWorking is returned by Enqueue for a key whose shard this process does
-// not lead, or is about to give up.
+// not lead or is about to give up, or whose Lease it has not renewed in time.
 var ErrNotWorking = telemetry.ErrNotWorking
 
 // Enqueue requests a reconcile of a key, now or after a delay. The cause tells

@@ -86,7 +86,7 @@ func (d *Dashboard) requeueKey(id string) (whyNot string) {
 	if err := r.controller.Requeue(k); err != nil {
 		r.updateHistory(k, func(h *keyHistory) { h.manual = false })
 		if errors.Is(err, telemetry.ErrNotWorking) {
-			// This process is not the leader for the key.
+			// This process is not the leader for the key, or its Lease is late.
 			return elsewhere
 		}
 		return err.Error()

@@ -169,6 +169,10 @@ func (o *Observer) endSpan(ctx context.Context, r *telemetry.Reconcile) {
 // is about to be written, and returns them. It modifies the map in place, or
 // allocates one if it is nil. If ctx has no span, Annotate returns the
 // annotations unchanged.
+//
+// Call it only for a write that changes something else. The annotation differs
+// in each reconcile, so applying a child with it every time changes the child,
+// which triggers the next reconcile without end.
 func Annotate(ctx context.Context, annotations map[string]string) map[string]string {
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
