@@ -26,6 +26,10 @@ const (
 	// pollPause is the time between two checks of a group whose program has ended.
 	// The system does not report the end of a group.
 	pollPause = 5 * time.Millisecond
+
+	// slowPollPause replaces pollPause in a wait that may take seconds, because a
+	// check looks at every process of the machine.
+	slowPollPause = 50 * time.Millisecond
 )
 
 // Spec describes a program to run. Args does not contain the program's name. No
@@ -106,7 +110,7 @@ func (p *Process) run(s Spec, started chan<- error) {
 	// whole time until the kill. They need their output meanwhile, and may take a
 	// second signal as the order to give up.
 	for p.isTerminating.Load() && p.group.hasLeftovers() {
-		time.Sleep(pollPause)
+		time.Sleep(slowPollPause)
 	}
 
 	p.output.finish()
