@@ -84,11 +84,11 @@ type Controller struct {
 	// to several reconciles in a row, the time is the end of the first one. See
 	// waits.go.
 	refusedSince map[Key]time.Time
-	// handledKeys contains the keys that the mapping of an object in
-	// failedMappings has returned with its errors, and that were queued then. A
+	// handledKeys has an entry for each object in failedMappings, with the keys
+	// that its mapping has queued since they were last due: see noteMapping. A
 	// retry leaves them alone, because it would otherwise wake a parked key each
-	// time. The sets are never empty, and are replaced instead of modified.
-	handledKeys map[mappedObject]map[Key]bool
+	// time. The slices are sorted, and are replaced instead of modified.
+	handledKeys map[mappedObject][]Key
 
 	// When a namespace enters or leaves the caches, the controller finds its keys
 	// through the objects in the stores. The remaining fields hold keys that have
@@ -118,7 +118,7 @@ func New(o Options) *Controller {
 		running:      map[Key]*Reconcile{},
 		expected:     map[Key]expectations{},
 		refusedSince: map[Key]time.Time{},
-		handledKeys:  map[mappedObject]map[Key]bool{},
+		handledKeys:  map[mappedObject][]Key{},
 	}
 	c.observers.init()
 	c.requeueRounds.init()

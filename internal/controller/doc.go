@@ -104,6 +104,6 @@
 //     only report. No decision of the controller depends on them.
 //
 // Controller.mu guards the terms. Under it the controller takes only the locks
-// of its queue, its pool, its notes for observers, loops and RequeueAll, a
+// of its queues, its pool, its notes for observers, loops and RequeueAll, a
 // scope, and the Elector. None of them calls back.
 package controller

@@ -136,7 +136,7 @@ func (c *Controller) enqueueMappedKeys(
 			firstErr = fmt.Errorf("%w (and %d more)", firstErr, failures-1)
 		}
 		if firstErr != nil {
-			c.options.OnProblem("mapping failed", firstErr)
+			c.options.OnProblem(mappingFailed, firstErr)
 		}
 	}
 }
@@ -158,10 +158,7 @@ func (c *Controller) enqueueKeysOf(
 	for _, k := range keys {
 		c.enqueueOrDrop(k, cause, routine)
 	}
-
-	if err != nil && s.isRemapped() {
-		c.retryMappingLater(mappedObject{source: s, key: e.Key.Clone()}, wanted, keys)
-	}
+	c.noteMapping(s, e.Key, keys, wanted, err)
 	return err
 }
 

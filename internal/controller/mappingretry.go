@@ -2,8 +2,10 @@ package controller
 
 import (
 	"context"
+	"slices"
 
 	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
@@ -12,10 +14,7 @@ import (
 // have an object, but only the mapping can name the others, such as that of an
 // object which Reconcile is to create. So the controller maps the object again,
 // with a backoff for each object, until that succeeds or the object is gone.
-//
-// Only the version in the store is mapped again, and not the event. If the
-// mapping of an event fails, a round of RequeueAll comes first, and the retries
-// begin if it fails there too: see handleMappingError.
+// Only the version in the store is mapped again, and not the event.
 
 // mappedObject identifies an object of a secondary source.
 type mappedObject struct {
@@ -23,26 +22,43 @@ type mappedObject struct {
 	key    watch.Key
 }
 
-// retryMappingLater schedules the next try of a mapping that has failed. The
-// failed call was to queue the keys for which wanted returns true, and has
-// queued those that the mapping returned with its error.
-func (c *Controller) retryMappingLater(o mappedObject, wanted func(Key) bool, queued []Key) {
-	handled := map[Key]bool{}
-	for _, k := range queued {
-		handled[k] = true
+// noteMapping records a call of a mapping, and schedules a retry if err is not
+// nil. queued are the keys that the call has queued. isDue reports whether a key
+// needs a reconcile now, even if an earlier call has queued it.
+func (c *Controller) noteMapping(
+	s *Source, objectKey watch.Key, queued []Key, isDue func(Key) bool, err error,
+) {
+	hasResult := err != nil || len(queued) > 0
+	if !hasResult || !s.isRemapped() {
+		return
 	}
+
+	// A success matters only before a retry, which must not queue its keys again.
+	o := mappedObject{source: s, key: objectKey}
+	earlier, isRetried := c.handledKeysOf(o)
+	if err == nil && !isRetried {
+		return
+	}
+	o.key = objectKey.Clone()
 
 	// A mapping may fail at a different point each time, so the keys of earlier
-	// calls still count. The exceptions are those that this call should have
-	// queued again, and those that will be due when their namespace returns.
-	for k := range c.handledKeysOf(o) {
-		if !wanted(k) && c.Covers(k) {
-			handled[k] = true
-		}
+	// calls still count. But no key counts while its namespace is not in the
+	// stores, because the workers drop it then.
+	handled := append(slices.DeleteFunc(slices.Clone(earlier), isDue), queued...)
+	handled = slices.DeleteFunc(handled, func(k Key) bool { return !c.HasNamespace(k) })
+	slices.SortFunc(handled, resourcekey.Compare)
+	handled = slices.Clone(slices.Compact(handled)) // without the spare capacity
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.failedMappings.AddRateLimited(o)
 	}
 
-	c.setHandledKeys(o, handled)
-	c.failedMappings.AddRateLimited(o)
+	// If the last retry has ended meanwhile, nothing would remove the entry.
+	if _, isRetried = c.handledKeys[o]; isRetried || err != nil {
+		c.handledKeys[o] = handled
+	}
 }
 
 // retryFailedMappings runs the retries until ctx ends or the controller stops.
@@ -61,34 +77,30 @@ func (c *Controller) retryFailedMappings(ctx context.Context) {
 // retryMapping maps an object again, and queues the keys that the failed calls
 // have missed and that have no object.
 func (c *Controller) retryMapping(o mappedObject) {
+	handled, _ := c.handledKeysOf(o)
+	isMissed := func(k Key) bool {
+		_, isHandled := slices.BinarySearchFunc(handled, k, resourcekey.Compare)
+		return !isHandled && c.Object(k) == nil
+	}
+
 	if object, exists := o.source.Informer.Store().Get(o.key); exists {
-		handled := c.handledKeysOf(o)
-		isMissed := func(k Key) bool { return !handled[k] && c.Object(k) == nil }
-		if c.enqueueKeysOf(o.source, object, telemetry.ReasonRequeueAll, isMissed) != nil {
+		if err := c.enqueueKeysOf(o.source, object, telemetry.ReasonRequeueAll, isMissed); err != nil {
 			// The next try is scheduled. Reporting each one would fill the log.
 			return
 		}
 	}
 
-	c.setHandledKeys(o, nil)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.handledKeys, o)
 	c.failedMappings.Forget(o)
 }
 
 // handledKeysOf returns the entry of an object in Controller.handledKeys. The
 // caller must not modify it.
-func (c *Controller) handledKeysOf(o mappedObject) map[Key]bool {
+func (c *Controller) handledKeysOf(o mappedObject) (keys []Key, isRetried bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.handledKeys[o]
-}
-
-// setHandledKeys replaces the entry of an object in Controller.handledKeys.
-func (c *Controller) setHandledKeys(o mappedObject, keys map[Key]bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(keys) == 0 {
-		delete(c.handledKeys, o)
-	} else {
-		c.handledKeys[o] = keys
-	}
+	keys, isRetried = c.handledKeys[o]
+	return keys, isRetried
 }

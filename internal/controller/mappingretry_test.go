@@ -52,6 +52,21 @@ func failingUntil(end time.Time) hark.Watch {
 	})
 }
 
+// afterReadingNamespace maps each Secret to its own name, once the ConfigMaps of
+// its namespace can be read. It always fails for the Secrets of the team "broken".
+func afterReadingNamespace() hark.Watch {
+	return hark.Watches(func(ctx context.Context, c *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {
+		if _, err := hark.List[corev1.ConfigMap](ctx, c, hark.InNamespace(s.Namespace)); err != nil {
+			return nil, err
+		}
+		if s.Labels["team"] == "broken" {
+			time.Sleep(time.Millisecond) // the workers go on meanwhile
+			return nil, rig.ErrBroken
+		}
+		return []hark.Key{{Namespace: s.Namespace, Name: s.Name}}, nil
+	})
+}
+
 func TestWatches_repeatsAFailedMapping(t *testing.T) {
 	t.Run("of the first list", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -279,6 +294,74 @@ func TestWatches_queuesAKeyBesideAnErrorAfterATakeover(t *testing.T) {
 	})
 }
 
+func TestWatches_doesNotRepeatWhatAnotherCallHasMadeUpFor(t *testing.T) {
+	t.Run("when the namespace opens", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w, set := twoTenants(t)
+			rig.Must(t, set.Set("shop"))
+			rig.Must(t, w.Put(rig.Secret("blog", "absent", "")))
+
+			var seen rig.Lines
+			rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), parking(&seen, afterReadingNamespace())))
+			rig.Settle(time.Minute)
+			seen.Clear()
+
+			w.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Second})
+			rig.Must(t, set.Set("shop", "blog"))
+			rig.Settle(time.Hour)
+			seen.Want(t, "a, absent")
+		})
+	})
+
+	t.Run("for an update", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := rig.New(t)
+			secret := rig.Secret("default", "absent", "old")
+			rig.Must(t, w.Put(secret))
+
+			var seen rig.Lines
+			rig.Start(t, hark.New(w.Manager(), parking(&seen, failingUntil(time.Now().Add(time.Second)))))
+			rig.Settle(2 * time.Second)
+
+			rig.Must(t, w.Change(t.Context(), secret, func() { secret.Labels["team"] = "new" }))
+			rig.Settle(time.Hour)
+			seen.Want(t, "absent, existing")
+		})
+	})
+}
+
+// The key comes with an error while it cannot run, and the next calls omit it.
+func TestWatches_queuesAKeyBesideAnErrorAfterItsNamespaceHasOpened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, set := twoTenants(t)
+		rig.Must(t, set.Set("shop"))
+		nodeFor(t, w, "node", "")
+
+		var seen rig.Lines
+		var namespace atomic.Value
+		namespace.Store("blog")
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), parking(&seen, hark.Watches(
+			func(context.Context, *hark.Cache, *corev1.Node) ([]hark.Key, error) {
+				name := namespace.Load().(string)
+				return []hark.Key{{Namespace: name, Name: name}}, rig.ErrBroken
+			}))))
+		rig.Settle(time.Minute)
+
+		lift := w.Inject(harktest.Fault{Resource: "configmaps", Namespace: "blog", Code: http.StatusForbidden})
+		rig.Must(t, set.Set("shop", "blog"))
+		rig.Settle(10 * time.Minute)
+		namespace.Store("shop")
+		rig.Settle(10 * time.Minute)
+		lift()
+		rig.Settle(10 * time.Minute)
+		seen.Want(t, "a, a, shop")
+
+		namespace.Store("blog")
+		rig.Settle(time.Hour)
+		seen.Want(t, "blog")
+	})
+}
+
 func TestWatches_repeatsNoMappingDuringAStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
@@ -309,19 +392,12 @@ func TestWatches_repeatsNoMappingDuringAStop(t *testing.T) {
 func TestScope_losesNoKeyOfAMappingThatFailsWhenItsNamespaceOpens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, set := twoTenants(t)
-		rig.Must(t, w.Put(rig.Secret("blog", "s", "")))
+		rig.Must(t, w.Put(rig.Secret("blog", "s", "broken")))
 		rig.Must(t, set.Set("shop"))
 
 		var seen rig.Lines
 		o := notingValues(&seen)
-		o.Watches = []hark.Watch{hark.Watches(func(
-			ctx context.Context, c *hark.Cache, s *corev1.Secret,
-		) ([]hark.Key, error) {
-			if _, err := hark.List[corev1.ConfigMap](ctx, c, hark.InNamespace(s.Namespace)); err != nil {
-				return nil, err
-			}
-			return nil, rig.ErrBroken
-		})}
+		o.Watches = []hark.Watch{afterReadingNamespace()}
 		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
 		rig.Settle(time.Minute)
 		seen.Clear()
@@ -331,5 +407,32 @@ func TestScope_losesNoKeyOfAMappingThatFailsWhenItsNamespaceOpens(t *testing.T) 
 		rig.Settle(time.Minute)
 		seen.DropRepeats()
 		seen.Want(t, "blog, shop")
+	})
+}
+
+func TestScope_runsNoKeyOnceForEachMappingThatFailsWhenItsNamespaceOpens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const healthy = 50
+		w, set := twoTenants(t)
+		rig.Must(t, set.Set("shop"))
+		for i := range healthy {
+			rig.Must(t, w.Put(rig.Secret("blog", fmt.Sprint(i), ""), rig.Secret("blog", fmt.Sprint(i, "x"), "broken")))
+		}
+
+		var calls atomic.Int32
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.Counting(&calls),
+			Watches:   []hark.Watch{afterReadingNamespace()},
+		}))
+		rig.Settle(time.Minute)
+
+		w.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Second})
+		rig.Must(t, set.Set("shop", "blog"))
+		rig.Settle(time.Hour)
+
+		// Each key runs when the namespace opens, and in two rounds of all keys.
+		if limit := int32(3 * (healthy + 2)); calls.Load() > limit {
+			t.Errorf("%d reconciles; want at most %d", calls.Load(), limit)
+		}
 	})
 }

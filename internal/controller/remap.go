@@ -7,6 +7,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
@@ -20,6 +21,10 @@ import (
 // Suppose that the namespace "a" opens. Two groups of secondary objects may map
 // to its keys: those in "a" itself, which their store can list, and those
 // elsewhere, such as a Node, which noteReferences has recorded.
+
+// mappingFailed is the first argument of Options.OnProblem if a mapping fails
+// for an object of a store, rather than for an event.
+const mappingFailed = "mapping failed"
 
 // isRemapped reports whether remap runs the mapping of s again when a part
 // opens, and whether that mapping is retried after a failure. Neither is needed
@@ -56,10 +61,18 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 
 // remapObject maps one object for remap, and queues its wanted keys.
 func (c *Controller) remapObject(s *Source, object *wire.Object, wanted func(Key) bool) {
-	// A failure counts like that of an event, because the mapping may have left
-	// out a key in another part, which nothing else would queue.
-	err := c.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted)
-	c.handleMappingError(s, InitialEvent(object), err)
+	switch err := c.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted); {
+	case err == nil:
+	case isIncompleteNamespace(object.Key().Namespace, err):
+		// That is not the mapping's fault, but keys may have been missed.
+		c.handleMappingError(s, InitialEvent(object), err)
+	default:
+		// A key in another part may have been missed, so request a round as for an
+		// event. RequeueAll would also queue the recent keys, which include those
+		// that remap has just queued, and would do so for each failure.
+		chans.TrySignal(c.requeueRounds.requested)
+		c.options.OnProblem(mappingFailed, err)
+	}
 }
 
 // opensWithKey reports whether an object of s enters and leaves the scope
@@ -116,9 +129,6 @@ func (c *Controller) handleMappingError(s *Source, e informer.Event, err error) 
 		// The namespace is entering or leaving the caches. The mapping is not at
 		// fault, so no problem is reported.
 		c.RequeueAll()
-	default:
-		// No round maps the object again, and its part may never open.
-		c.failedMappings.AddRateLimited(mappedObject{source: s, key: e.Key.Clone()})
 	}
 }
 

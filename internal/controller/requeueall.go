@@ -144,14 +144,16 @@ func (c *Controller) runRequeueRounds(ctx context.Context) {
 	}
 }
 
+// everyKey is the predicate that selects all keys.
+func everyKey(Key) bool { return true }
+
 // enqueueEveryKey does the work of one round.
 func (c *Controller) enqueueEveryKey(ctx context.Context) {
-	all := func(Key) bool { return true }
-	c.enqueueObjects(all, telemetry.ReasonRequeueAll)
+	c.enqueueObjects(everyKey, telemetry.ReasonRequeueAll)
 	for _, enqueueOwnKeys := range c.requeueRounds.listeners {
 		enqueueOwnKeys()
 	}
-	c.enqueueMappedKeys(ctx, all, telemetry.ReasonRequeueAll)
+	c.enqueueMappedKeys(ctx, everyKey, telemetry.ReasonRequeueAll)
 }
 
 // forgetRecentKeys removes keys from requeueRounds.recent once the event

@@ -297,12 +297,12 @@ func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e inform
 	}
 
 	keys, err := c.mapEvent(s, cause.Kind, e)
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return c.opensWithKey(s, e.Key, k) })
 	cause.IsViaRead = s.MapsToReaders
 	for _, k := range keys {
-		if !c.opensWithKey(s, e.Key, k) {
-			c.enqueueOrDrop(k, cause, routine)
-		}
+		c.enqueueOrDrop(k, cause, routine)
 	}
+	c.noteMapping(s, e.Key, keys, everyKey, err)
 	c.handleMappingError(s, e, err)
 }
 
