@@ -85,9 +85,9 @@ type Controller struct {
 	// waits.go.
 	refusedSince map[Key]time.Time
 	// handledKeys has an entry for each object in failedMappings, with the keys
-	// that its mapping has queued since they were last due: see noteMapping. A
-	// retry leaves them alone, because it would otherwise wake a parked key each
-	// time. The slices are sorted, and are replaced instead of modified.
+	// without an object that its mapping has queued since they were last due: see
+	// noteMapping. A retry leaves them alone, because it would otherwise wake a
+	// parked key each time. The slices are sorted, and are never modified.
 	handledKeys map[mappedObject][]Key
 
 	// When a namespace enters or leaves the caches, the controller finds its keys

@@ -42,10 +42,14 @@ func (c *Controller) noteMapping(
 	o.key = objectKey.Clone()
 
 	// A mapping may fail at a different point each time, so the keys of earlier
-	// calls still count. But no key counts while its namespace is not in the
-	// stores, because the workers drop it then.
+	// calls still count.
 	handled := append(slices.DeleteFunc(slices.Clone(earlier), isDue), queued...)
-	handled = slices.DeleteFunc(handled, func(k Key) bool { return !c.HasNamespace(k) })
+
+	// A retry skips the keys that have an object anyway. And a key whose namespace
+	// is not in the stores has not been handled, because the workers drop it.
+	handled = slices.DeleteFunc(handled, func(k Key) bool {
+		return c.Object(k) != nil || !c.HasNamespace(k)
+	})
 	slices.SortFunc(handled, resourcekey.Compare)
 	handled = slices.Clone(slices.Compact(handled)) // without the spare capacity
 

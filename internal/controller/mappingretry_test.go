@@ -14,6 +14,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -430,9 +431,62 @@ func TestScope_runsNoKeyOnceForEachMappingThatFailsWhenItsNamespaceOpens(t *test
 		rig.Must(t, set.Set("shop", "blog"))
 		rig.Settle(time.Hour)
 
-		// Each key runs when the namespace opens, and in two rounds of all keys.
-		if limit := int32(3 * (healthy + 2)); calls.Load() > limit {
+		// Each key runs when the namespace opens, and in one round of all keys.
+		if limit := int32(2 * (healthy + 2)); calls.Load() > limit {
 			t.Errorf("%d reconciles; want at most %d", calls.Load(), limit)
+		}
+	})
+}
+
+func TestScope_runsNoOtherKeyIfAMappingThatNamesAnEnteringNamespaceFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, set := twoTenants(t)
+		rig.Must(t, set.Set("shop"))
+		nodeFor(t, w, "node", "blog")
+
+		var seen rig.Lines
+		o := notingValues(&seen)
+		o.Watches = []hark.Watch{hark.Watches(func(
+			_ context.Context, _ *hark.Cache, node *corev1.Node,
+		) ([]hark.Key, error) {
+			return keysOfNode(node), rig.ErrBroken
+		})}
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
+		rig.Settle(time.Minute)
+		seen.Clear()
+
+		rig.Must(t, set.Set("shop", "blog"))
+		rig.Settle(time.Hour)
+		seen.Want(t, "blog, blog gone")
+	})
+}
+
+func TestWatches_keepsNoKeysOfExistingObjectsForARetry(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	synctest.Test(t, func(t *testing.T) {
+		const objects = 300
+		w := rig.New(t)
+		var names []string
+		for i := range objects {
+			names = append(names, fmt.Sprint("map-", i))
+			rig.Must(t, w.Put(rig.ConfigMap(names[i])))
+		}
+
+		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet}), hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing,
+			Watches:   []hark.Watch{watchSecrets(func(string) ([]string, error) { return names, rig.ErrBroken })},
+		}))
+		rig.Settle(time.Minute)
+
+		before := heaptest.Live()
+		for i := range objects {
+			rig.Must(t, w.Put(rig.Secret("default", fmt.Sprint("secret-", i), "")))
+		}
+		rig.Settle(time.Minute)
+
+		// The keys of one Secret would take about 20 KB.
+		if each := (heaptest.Live() - before) / objects; each > 10_000 {
+			t.Errorf("each Secret takes %d bytes", each)
 		}
 	})
 }

@@ -36,7 +36,8 @@ func (s *Source) isRemapped() bool { return s.Map != nil && !s.Primary && !s.Map
 // openParts has already queued the part's keys that have a primary object, so
 // remap queues the other mapped keys.
 func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
-	// First map the objects outside of the part that refer to it.
+	// First map the objects outside of the part that refer to it. If one of them
+	// fails, its retry is enough, because only keys without an object are wanted.
 	lacksObject := func(k Key) bool { return p.Has(k) && c.Object(k) == nil }
 	for _, objectKey := range s.references.to(p) {
 		if object, exists := s.Informer.Store().Get(objectKey); exists && ctx.Err() == nil {
@@ -52,27 +53,34 @@ func (c *Controller) remap(ctx context.Context, s *Source, p Part) {
 	// The mappings of the part's own objects may have failed while it was
 	// incomplete, so their keys in other parts are queued too.
 	isUnqueued := func(k Key) bool { return !p.Has(k) || c.Object(k) == nil }
+	needsRound := false
 	for _, object := range s.Informer.Store().InPart(p.name) {
 		if ctx.Err() == nil {
-			c.remapObject(s, object, isUnqueued)
+			hasFailed := c.remapObject(s, object, isUnqueued)
+			needsRound = needsRound || hasFailed
 		}
+	}
+
+	// A failure may have left out any of those keys, as that of an event may.
+	// RequeueAll would also queue the recent keys, which only events need.
+	if needsRound {
+		chans.TrySignal(c.requeueRounds.requested)
 	}
 }
 
-// remapObject maps one object for remap, and queues its wanted keys.
-func (c *Controller) remapObject(s *Source, object *wire.Object, wanted func(Key) bool) {
+// remapObject maps one object for remap, and queues its wanted keys. It returns
+// true if the mapping has failed although it could read the object's namespace.
+func (c *Controller) remapObject(s *Source, object *wire.Object, wanted func(Key) bool) (hasFailed bool) {
 	switch err := c.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted); {
 	case err == nil:
 	case isIncompleteNamespace(object.Key().Namespace, err):
 		// That is not the mapping's fault, but keys may have been missed.
 		c.handleMappingError(s, InitialEvent(object), err)
 	default:
-		// A key in another part may have been missed, so request a round as for an
-		// event. RequeueAll would also queue the recent keys, which include those
-		// that remap has just queued, and would do so for each failure.
-		chans.TrySignal(c.requeueRounds.requested)
 		c.options.OnProblem(mappingFailed, err)
+		return true
 	}
+	return false
 }
 
 // opensWithKey reports whether an object of s enters and leaves the scope
