@@ -85,10 +85,11 @@ type Controller struct {
 	// waits.go.
 	refusedSince map[Key]time.Time
 	// handledKeys has an entry for each object in failedMappings, with the keys
-	// without an object that its mapping has queued since they were last due: see
-	// noteMapping. A retry leaves them alone, because it would otherwise wake a
-	// parked key each time. The slices are sorted, and are never modified.
-	handledKeys map[mappedObject][]Key
+	// that a retry leaves alone. It would otherwise wake a parked key each time.
+	// A key is true if it was queued without an object. It is false if it had an
+	// object, and then stays only while the mapping returns it, so that deleted
+	// objects do not pile up. An entry is replaced, and never modified.
+	handledKeys map[mappedObject]map[Key]bool
 
 	// When a namespace enters or leaves the caches, the controller finds its keys
 	// through the objects in the stores. The remaining fields hold keys that have
@@ -118,7 +119,7 @@ func New(o Options) *Controller {
 		running:      map[Key]*Reconcile{},
 		expected:     map[Key]expectations{},
 		refusedSince: map[Key]time.Time{},
-		handledKeys:  map[mappedObject][]Key{},
+		handledKeys:  map[mappedObject]map[Key]bool{},
 	}
 	c.observers.init()
 	c.requeueRounds.init()

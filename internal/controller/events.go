@@ -96,7 +96,7 @@ func (c *Controller) handleEvent(s *Source, kind *kube.Kind, e informer.Event) {
 
 	// A mapping that has failed may still have returned some keys, which are
 	// queued above.
-	c.noteMapping(s, e.Key, keys, everyKey, err)
+	c.noteMapping(s, e.Key, everyKey, keys, err)
 	c.handleMappingError(s, e, err)
 }
 

@@ -151,14 +151,15 @@ func (c *Controller) enqueueKeysOf(
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
 	keys, err := c.mapEvent(s, kind, e)
-	keys = slices.DeleteFunc(keys, func(k Key) bool { return !wanted(k) })
 
 	cause := telemetry.CauseOf(kind, e)
 	cause.Reason = reason
 	for _, k := range keys {
-		c.enqueueOrDrop(k, cause, routine)
+		if wanted(k) {
+			c.enqueueOrDrop(k, cause, routine)
+		}
 	}
-	c.noteMapping(s, e.Key, keys, wanted, err)
+	c.noteMapping(s, e.Key, wanted, keys, err)
 	return err
 }
 

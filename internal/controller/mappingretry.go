@@ -2,10 +2,9 @@ package controller
 
 import (
 	"context"
-	"slices"
+	"maps"
 
 	"github.com/gocampus/hark/internal/support/chans"
-	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/watch"
 )
@@ -22,13 +21,13 @@ type mappedObject struct {
 	key    watch.Key
 }
 
-// noteMapping records a call of a mapping, and schedules a retry if err is not
-// nil. queued are the keys that the call has queued. isDue reports whether a key
-// needs a reconcile now, even if an earlier call has queued it.
+// noteMapping records the result of a mapping, and schedules a retry if err is
+// not nil. wanted selects the keys that needed a reconcile, of which the caller
+// has queued those that the mapping returned.
 func (c *Controller) noteMapping(
-	s *Source, objectKey watch.Key, queued []Key, isDue func(Key) bool, err error,
+	s *Source, objectKey watch.Key, wanted func(Key) bool, keys []Key, err error,
 ) {
-	hasResult := err != nil || len(queued) > 0
+	hasResult := err != nil || len(keys) > 0
 	if !hasResult || !s.isRemapped() {
 		return
 	}
@@ -41,17 +40,28 @@ func (c *Controller) noteMapping(
 	}
 	o.key = objectKey.Clone()
 
-	// A mapping may fail at a different point each time, so the keys of earlier
-	// calls still count.
-	handled := append(slices.DeleteFunc(slices.Clone(earlier), isDue), queued...)
+	// A mapping may fail at a different point each time, so the keys that earlier
+	// calls have queued still count.
+	handled := map[Key]bool{}
+	for k, wasQueued := range earlier {
+		if wasQueued && !wanted(k) {
+			handled[k] = true
+		}
+	}
+	for _, k := range keys {
+		wasQueued, wasHandled := earlier[k]
+		switch {
+		case c.Object(k) != nil:
+			handled[k] = false
+		case wanted(k):
+			handled[k] = true
+		case wasHandled:
+			handled[k] = wasQueued
+		}
+	}
 
-	// A retry skips the keys that have an object anyway. And a key whose namespace
-	// is not in the stores has not been handled, because the workers drop it.
-	handled = slices.DeleteFunc(handled, func(k Key) bool {
-		return c.Object(k) != nil || !c.HasNamespace(k)
-	})
-	slices.SortFunc(handled, resourcekey.Compare)
-	handled = slices.Clone(slices.Compact(handled)) // without the spare capacity
+	// The workers drop a key whose namespace is not in the stores.
+	maps.DeleteFunc(handled, func(k Key, _ bool) bool { return !c.HasNamespace(k) })
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,13 +93,20 @@ func (c *Controller) retryFailedMappings(ctx context.Context) {
 func (c *Controller) retryMapping(o mappedObject) {
 	handled, _ := c.handledKeysOf(o)
 	isMissed := func(k Key) bool {
-		_, isHandled := slices.BinarySearchFunc(handled, k, resourcekey.Compare)
+		_, isHandled := handled[k]
 		return !isHandled && c.Object(k) == nil
 	}
 
-	if object, exists := o.source.Informer.Store().Get(o.key); exists {
+	store := o.source.Informer.Store()
+	if object, exists := store.Get(o.key); exists {
 		if err := c.enqueueKeysOf(o.source, object, telemetry.ReasonRequeueAll, isMissed); err != nil {
 			// The next try is scheduled. Reporting each one would fill the log.
+			return
+		}
+
+		// The call may have replaced the references of a newer version.
+		if current, exists := store.Get(o.key); exists && current.Version() != object.Version() {
+			c.failedMappings.AddRateLimited(o)
 			return
 		}
 	}
@@ -102,7 +119,7 @@ func (c *Controller) retryMapping(o mappedObject) {
 
 // handledKeysOf returns the entry of an object in Controller.handledKeys. The
 // caller must not modify it.
-func (c *Controller) handledKeysOf(o mappedObject) (keys []Key, isRetried bool) {
+func (c *Controller) handledKeysOf(o mappedObject) (keys map[Key]bool, isRetried bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keys, isRetried = c.handledKeys[o]

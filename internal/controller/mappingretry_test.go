@@ -11,10 +11,10 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -461,32 +461,54 @@ func TestScope_runsNoOtherKeyIfAMappingThatNamesAnEnteringNamespaceFails(t *test
 	})
 }
 
-func TestWatches_keepsNoKeysOfExistingObjectsForARetry(t *testing.T) {
-	heaptest.SkipIfRace(t)
+func TestWatches_doesNotQueueAKeyBesideAnErrorWhoseObjectIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const objects = 300
 		w := rig.New(t)
-		var names []string
-		for i := range objects {
-			names = append(names, fmt.Sprint("map-", i))
-			rig.Must(t, w.Put(rig.ConfigMap(names[i])))
-		}
+		rig.Must(t, w.Put(rig.ConfigMap("a"), rig.Secret("default", "listed", "")))
 
-		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Logger: rig.Quiet}), hark.Options[corev1.ConfigMap]{
-			Reconcile: rig.DoNothing,
-			Watches:   []hark.Watch{watchSecrets(func(string) ([]string, error) { return names, rig.ErrBroken })},
-		}))
+		var seen rig.Lines
+		rig.Start(t, hark.New(w.Manager(), parking(&seen, watchSecrets(func(string) ([]string, error) {
+			return []string{"a"}, rig.ErrBroken
+		}))))
 		rig.Settle(time.Minute)
-
-		before := heaptest.Live()
-		for i := range objects {
-			rig.Must(t, w.Put(rig.Secret("default", fmt.Sprint("secret-", i), "")))
-		}
+		rig.Must(t, w.Put(rig.Secret("default", "created", "")))
 		rig.Settle(time.Minute)
+		seen.Clear()
 
-		// The keys of one Secret would take about 20 KB.
-		if each := (heaptest.Live() - before) / objects; each > 10_000 {
-			t.Errorf("each Secret takes %d bytes", each)
-		}
+		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(time.Hour)
+		seen.Want(t, "a")
+	})
+}
+
+func TestWatches_repeatsAMappingWhoseObjectHasChangedDuringItsRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, set := twoTenants(t)
+		rig.Must(t, set.Set("shop"))
+		nodeFor(t, w, "node", "elsewhere")
+
+		var calls atomic.Int32
+		var seen rig.Lines
+		o := notingValues(&seen)
+		o.Watches = []hark.Watch{hark.Watches(func(
+			_ context.Context, _ *hark.Cache, node *corev1.Node,
+		) ([]hark.Key, error) {
+			switch calls.Add(1) {
+			case 1:
+				return nil, rig.ErrBroken
+			case 2:
+				time.Sleep(3 * time.Second)
+			}
+			return keysOfNode(node), nil
+		})}
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
+		rig.Settle(6 * time.Second)
+
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}
+		rig.Must(t, w.Change(t.Context(), node, func() { node.Labels["for"] = "blog" }))
+		rig.Settle(time.Hour)
+		rig.Must(t, set.Set("shop", "blog"))
+		rig.Settle(time.Hour)
+		seen.Want(t, "blog, blog gone, shop")
 	})
 }

@@ -302,7 +302,7 @@ func (c *Controller) handleScopeEvent(s *Source, cause telemetry.Cause, e inform
 	for _, k := range keys {
 		c.enqueueOrDrop(k, cause, routine)
 	}
-	c.noteMapping(s, e.Key, keys, everyKey, err)
+	c.noteMapping(s, e.Key, everyKey, keys, err)
 	c.handleMappingError(s, e, err)
 }
 
