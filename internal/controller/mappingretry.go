@@ -41,7 +41,7 @@ func (c *Controller) noteMapping(
 	o.key = objectKey.Clone()
 
 	// A mapping may fail at a different point each time, so the keys that earlier
-	// calls have queued still count.
+	// calls have queued still count, unless they are wanted again.
 	handled := map[Key]bool{}
 	for k, wasQueued := range earlier {
 		if wasQueued && !wanted(k) {
@@ -52,7 +52,10 @@ func (c *Controller) noteMapping(
 		wasQueued, wasHandled := earlier[k]
 		switch {
 		case c.Object(k) != nil:
-			handled[k] = false
+			// A success may have any number of these, and its retry is the last one.
+			if err != nil {
+				handled[k] = false
+			}
 		case wanted(k):
 			handled[k] = true
 		case wasHandled:

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -510,5 +511,44 @@ func TestWatches_repeatsAMappingWhoseObjectHasChangedDuringItsRetry(t *testing.T
 		rig.Must(t, set.Set("shop", "blog"))
 		rig.Settle(time.Hour)
 		seen.Want(t, "blog, blog gone, shop")
+	})
+}
+
+// The mappings fail while the namespace enters, and succeed before their retries.
+func TestScope_keepsNoExistingKeysOfASuccessfulMapping(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	synctest.Test(t, func(t *testing.T) {
+		const objects = 300
+		w, set := twoTenants(t)
+		rig.Must(t, set.Set("shop"))
+		var keys []hark.Key
+		for i := range objects {
+			m := mapIn("blog")
+			m.Name = fmt.Sprint(i)
+			keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
+			rig.Must(t, w.Put(m, rig.Secret("blog", m.Name, "")))
+		}
+
+		o := rig.Idle
+		o.Watches = []hark.Watch{hark.Watches(func(
+			ctx context.Context, c *hark.Cache, _ *corev1.Secret,
+		) ([]hark.Key, error) {
+			if _, err := hark.Get[corev1.ConfigMap](ctx, c, keys[0]); err != nil {
+				return nil, err
+			}
+			return keys, nil
+		})}
+		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
+		rig.Settle(time.Minute)
+
+		before := heaptest.Live()
+		w.Inject(harktest.Fault{Resource: "configmaps", Delay: time.Second})
+		rig.Must(t, set.Set("shop", "blog"))
+		rig.Settle(3 * time.Second)
+
+		// The keys of one Secret would take about 40 KB.
+		if each := (heaptest.Live() - before) / objects; each > 15_000 {
+			t.Errorf("each Secret takes %d bytes", each)
+		}
 	})
 }
