@@ -95,14 +95,17 @@ func ReadsObject(example runtime.Object) Watch {
 // object that it looks for does not exist, and so there is nothing to reconcile,
 // it should return no keys and no error.
 //
-// If keys fails or panics, or the object cannot be decoded, the controller logs
-// that and reconciles all existing objects. It also calls keys again, even on a
-// standby, until that succeeds or the object is gone. Of the keys that these
-// calls return, it reconciles those that are new and have no object yet. Only
-// the current version of an object is mapped again, and not an old version or a
-// deleted object. If the failures go on, the controller pauses between the
-// rounds of reconciles, and between the calls for each object: for 5 s at first,
-// and for 2 minutes at most.
+// If keys fails or panics for a change, or the object cannot be decoded, the
+// controller logs that and reconciles all existing objects. If that happens
+// again, it pauses between these rounds: for 5 s at first, and for 2 minutes at
+// most. A read that fails only because the object's own namespace is still being
+// listed is not logged, and may cause no round.
+//
+// The controller also retries a failed call with the same pauses, even on a
+// standby, until it succeeds or the object is gone. Retries are not logged. They
+// reconcile a key only if it has no object and the earlier calls have missed it.
+// A retry gets the current version of the object, so a failure for an old
+// version or for a deleted object is not made up for.
 //
 // Watches panics if keys is nil. To watch a kind without a mapping function, use
 // Reads.

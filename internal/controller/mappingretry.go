@@ -52,7 +52,8 @@ func (c *Controller) noteMapping(
 		wasQueued, wasHandled := earlier[k]
 		switch {
 		case c.Object(k) != nil:
-			// A success may have any number of these, and its retry is the last one.
+			// After a success, keeping these keys would only cost memory, because
+			// the retry skips a key that has an object.
 			if err != nil {
 				handled[k] = false
 			}
@@ -107,7 +108,8 @@ func (c *Controller) retryMapping(o mappedObject) {
 			return
 		}
 
-		// The call may have replaced the references of a newer version.
+		// If the object has changed meanwhile, the call may have overwritten the
+		// references of the new version. Another try restores them.
 		if current, exists := store.Get(o.key); exists && current.Version() != object.Version() {
 			c.failedMappings.AddRateLimited(o)
 			return
