@@ -54,7 +54,19 @@ func TestRun_warnsOnceOfAChildThatKeepsTheOutputOpen(t *testing.T) {
 }
 
 func TestSetsidRecipe_letsAJobOutliveItsRun(t *testing.T) {
-	testenv.NeedsPrograms(t, "sh", "sleep", "setsid")
+	testenv.NeedsPrograms(t, "sh", "sleep", "cat", "setsid")
+	for name, job := range map[string]string{
+		"a command": `sh "$JOB_DIR/job"`,
+		"a list":    `sh "$JOB_DIR/job" && echo finished`,
+		"a pipe":    `sh "$JOB_DIR/job" | cat`,
+	} {
+		t.Run(name, func(t *testing.T) { checkJobOutlivesItsRun(t, job) })
+	}
+}
+
+// checkJobOutlivesItsRun starts a job by the recipe. The job must run the script
+// $JOB_DIR/job.
+func checkJobOutlivesItsRun(t *testing.T, job string) {
 	names := []string{"a", "b", "c", "d"}
 	c := newCluster(t, harktest.Options{})
 	for _, name := range names {
@@ -70,7 +82,7 @@ func TestSetsidRecipe_letsAJobOutliveItsRun(t *testing.T) {
 		echo working && echo still working >&2 && : >"$JOB_DIR/$HARK_NAME"
 	`), 0o600))
 
-	script := strings.Replace(setsidRecipe(t), "JOB", `sh "$JOB_DIR/job"`, 1)
+	script := strings.Replace(setsidRecipe(t), "JOB", job, 1)
 	hark := c.run("configmaps", "--once", "--", "sh", "-c", script)
 	if code := hark.exit(); code != cmdutil.ExitDone || strings.Contains(hark.err.String(), "warning") {
 		t.Errorf("exit %d; want 0, and no warning\n%s", code, hark.err)
