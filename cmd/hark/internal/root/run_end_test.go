@@ -51,6 +51,24 @@ func TestRunOnce_endsWith1WhenItCouldNotList(t *testing.T) {
 	}
 }
 
+func TestRun_endsWith1WhileItWaitsForTheServer(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.Inject(harktest.Fault{Code: 503})
+	check := func(how string, code int, said string) {
+		t.Helper()
+		if code != cmdutil.ExitError || !strings.Contains(said, "error: hark ended before it had listed all objects") {
+			t.Errorf("%s: exit %d; want 1\n%s", how, code, said)
+		}
+	}
+
+	hark := c.run("configmaps", "--for", "100ms", "--", program(t, "env"))
+	check("--for", hark.exit(), hark.err.String())
+
+	hark = c.run("configmaps", "--", program(t, "env"))
+	hark.says("waiting for the server")
+	check("Ctrl+C", hark.interrupt(), hark.err.String())
+}
+
 func TestRunOnce_failsAtOnceForAMissingType(t *testing.T) {
 	for args, want := range map[string]string{
 		"pods":                "\ntry: kubectl auth can-i list pods -n default --kubeconfig ",

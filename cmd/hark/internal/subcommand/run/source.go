@@ -59,8 +59,8 @@ func (c *clusterSource) run(ctx context.Context) error {
 	}
 
 	if err := c.resolveTargets(ctx); err != nil {
-		// Ctrl+C is normally no error, but --once promises to run every object.
-		if c.flags.Program.Once && cmdutil.IgnoreEnd(ctx, err) == nil {
+		// A stop before the first list is an error, as in CheckSummary.
+		if cmdutil.IgnoreEnd(ctx, err) == nil {
 			return c.runner.UndoneError(c.env.Say(text.EndedBeforeListed))
 		}
 		return err
