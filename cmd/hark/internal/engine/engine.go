@@ -203,9 +203,15 @@ func (e *Engine) Run(ctx context.Context, feed func(context.Context) error) (Sum
 		<-ctx.Done()
 	}
 
-	// The last run has ended, so the informers can stop too.
 	e.cancel(nil)
 	e.recordUnlisted(e.unlistedNamespaces())
+	if e.options.Once {
+		// A namespace that counts as listed must have its objects in the summary.
+		// The flush fails only if an informer has stopped, which the feed reports.
+		_ = e.flushScoped(informersCtx)
+	}
+
+	// The last run has ended, so the informers can stop too.
 	stopInformers()
 	goroutines.Wait()
 	e.watches.Wait()

@@ -42,8 +42,8 @@ type Failure struct {
 
 // onlyRequestsRun reports whether f is a placeholder that gives its key a fresh
 // run in the next process. It is saved for an interrupted run, and for a parked
-// key whose object has changed since. State.RetryParked turns each parked key
-// into one.
+// key that has been woken and has not run yet. State.RetryParked turns each
+// parked key into one.
 func (f Failure) onlyRequestsRun() bool { return f.Tries == 0 && f.Parked.IsZero() }
 
 // failureOf returns the failure of a reconcile whose Err is not nil.
@@ -79,7 +79,7 @@ func (e *Engine) Failures() []Failure {
 	var all []Failure
 	for k, saved := range e.restored {
 		// Keep a saved failure as long as its object may still arrive.
-		if !e.Synced() || e.awaitsNamespace(k) {
+		if !e.Synced() || e.awaitsNamespace(k) || e.isArriving(k) {
 			all = append(all, saved)
 		}
 	}
@@ -103,7 +103,7 @@ func (e *Engine) Failures() []Failure {
 		// change. So save a placeholder instead: see onlyRequestsRun. An interrupted
 		// run gets one too, because --on or --when may not select its object again.
 		f := inst.failure
-		hasChangedSince := inst.hasChanges() || box.isRunning(inst)
+		hasChangedSince := inst.hasChanges() || inst.changedLate || box.isRunning(inst)
 		isWoken := inst.result == parked && hasChangedSince
 		if isWoken || inst.result == interrupted {
 			f = Failure{Key: k}
@@ -115,6 +115,12 @@ func (e *Engine) Failures() []Failure {
 
 	slices.SortFunc(all, compareFailures)
 	return all
+}
+
+// isArriving reports whether an object is in its store, but has not reached its
+// mailbox yet. The caller holds mu.
+func (e *Engine) isArriving(k controller.Key) bool {
+	return e.mailboxes.At(k) == nil && e.core.Object(k) != nil
 }
 
 // restore applies Options.State to an object that is new to this process, and
@@ -149,15 +155,19 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 	// list shows the object as added and without its old state. The key then runs
 	// even if they reject it.
 	mayRun := wanted || e.options.EdgeTriggered
-	if mayRun && inst.object.ResourceVersion() != saved.ResourceVersion {
-		return true
-	}
-
+	hasChanged := inst.object.ResourceVersion() != saved.ResourceVersion
 	finalizerHasWork := e.finalizer != nil &&
 		(inst.object.Deleting() || !e.finalizer.IsCurrent(inst.object))
+	if mayRun && (hasChanged || finalizerHasWork) {
+		// A stop may come before that run, so a placeholder keeps the key in the
+		// state until then.
+		inst.result = failing
+		inst.failure = Failure{Key: k, Error: saved.Error}
+		return true
+	}
 	if finalizerHasWork {
 		// If the key stayed parked, it would get neither its patch nor its cleanup.
-		return mayRun
+		return false
 	}
 
 	// The key stays parked. It is queued only to let the controller know.

@@ -130,11 +130,17 @@ func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
 	}
 }
 
-// yieldingLane lets the workers run each time that a key is about to be queued.
-func yieldingLane(controller.Key) string {
+// yield lets the other goroutines run. Unlike a sleep, it works while one of them
+// waits for a mutex, which keeps virtual time from passing.
+func yield() {
 	for range 10_000 {
 		runtime.Gosched()
 	}
+}
+
+// yieldingLane lets the workers run each time that a key is about to be queued.
+func yieldingLane(controller.Key) string {
+	yield()
 	return ""
 }
 
@@ -181,6 +187,35 @@ func TestStop_runsWaitingCleanupsOrNamesThem(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStop_namesTheWaitingCleanupOfAnObjectThatWasParked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := settings{Workers: 1, Finalizer: "example.com/f", State: &State{}}
+		f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+		for _, name := range []string{"a", "b"} {
+			m := selectedMap(name)
+			m.Finalizers = []string{s.Finalizer}
+			rig.Must(t, f.server.Create(t.Context(), m))
+			s.State.Keys = append(s.State.Keys, SavedKey{
+				Resource: "configmaps", Namespace: "default", Name: name,
+				ResourceVersion: m.ResourceVersion, Tries: 1, Parked: time.Now(),
+			})
+			rig.Must(t, f.server.Delete(t.Context(), m))
+		}
+
+		// One cleanup takes the only worker, so the other does not begin.
+		f.world = begin(t, s, func(ctx context.Context, _ *hook.Request) (hook.Result, error) {
+			<-ctx.Done()
+			return hook.Result{}, context.Cause(ctx)
+		})
+		f.addSource()
+		f.expectRuns(1)
+
+		if s := f.end(); s.Interrupted != 1 || s.NotRun != 1 || len(s.WaitingCleanups) != 1 {
+			t.Errorf("summary %+v; want one interrupted and one waiting cleanup", s)
+		}
+	})
 }
 
 func TestFinalizer_keepsAnObjectParkedWhenItIsAddedAgain(t *testing.T) {

@@ -69,6 +69,11 @@ type instance struct {
 	// those that a failed run has put back.
 	changedBy changeAuthor
 
+	// changedLate is set if a change would have woken the parked object, but came
+	// too late for this process to run it. Engine.Failures then saves a placeholder,
+	// so that the next process does.
+	changedLate bool
+
 	// removal says how far the program has got with the removal of the object. It
 	// is removalSettled while the object is present.
 	removal removalState
@@ -87,7 +92,8 @@ type instance struct {
 	// otherwise 0. Engine.admitRemoval sets it.
 	backlogBytes int
 
-	// result says how the last run ended.
+	// result says how the last run ended. It is also failing while failure is a
+	// placeholder: see Failure.onlyRequestsRun.
 	result  result
 	failure Failure // if result is failing or parked
 

@@ -47,6 +47,11 @@ type delivery struct {
 // entered or left the set of watched namespaces.
 func (d *delivery) isScopeChange() bool { return d.event.Cause == watch.CauseScope }
 
+// isFirstList reports whether the event belongs to the first list of its namespace.
+func (d *delivery) isFirstList() bool {
+	return d.isScopeChange() || d.event.Cause == watch.CauseInitial
+}
+
 // deliver handles an event of a primary source, which is an informer for whose
 // objects the program runs. The events of one key come in order.
 func (e *Engine) deliver(kind *kube.Kind, selection *listwatch.Source, event informer.Event) {
@@ -97,9 +102,12 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 	// Options.Once runs only the objects of the first lists, so an event after
 	// Sync comes too late. A namespace that could not be listed by then is the
 	// exception: its objects arrive as a change of the scope.
-	isResponsible := e.worksOn(d.key)
+	isResponsible := e.isResponsible(d)
 	isLate := e.options.Once && chans.IsClosed(e.synced) && !d.isScopeChange()
 	d.wanted = d.passesFilters && isResponsible && !isLate
+	if d.passesFilters && !d.wanted {
+		box.noteLateChange(d)
+	}
 
 	// If this process has reported a failure, even a late deletion must not erase it.
 	hasFailed := box.present != nil && box.present.hasFailed()
@@ -122,6 +130,26 @@ func (e *Engine) postEvent(box *mailbox, d *delivery) {
 	// run fails, the second request would cut its backoff short.
 	if wakesFinalizer && !d.isQueued {
 		e.wakeFinalizer(d.key, box, &d.cause)
+	}
+}
+
+// isResponsible reports whether an event can become work of this process. Without
+// replicas, that includes a first list that is still arriving after the only term
+// has ended, because the summary and the state would otherwise lack its objects.
+// The caller holds mu.
+func (e *Engine) isResponsible(d *delivery) bool {
+	onlyTermHasBegun := e.options.Replicas == nil && chans.IsClosed(e.core.Synced())
+	return e.worksOn(d.key) || (onlyTermHasBegun && d.isFirstList())
+}
+
+// noteLateChange lets an event that gets no run in this process wake a parked
+// object in the next one. The program's own write must not, or the object would
+// run in each pass of Options.Once.
+func (b *mailbox) noteLateChange(d *delivery) {
+	isParked := b.present != nil && b.present.result == parked
+	mayBeOwn := d.author == Own || b.lastRun.mayHaveCaused(&d.cause)
+	if isParked && d.cause.IsChange() && !mayBeOwn {
+		b.present.changedLate = true
 	}
 }
 
@@ -160,12 +188,11 @@ func (e *Engine) hasMissedCleanup(kind *kube.Kind, object *wire.Object) bool {
 // postObject handles the addition or update of an object. It may change
 // d.wanted. The caller holds mu.
 func (e *Engine) postObject(box *mailbox, d *delivery) {
-	isFirstList := d.isScopeChange() || d.event.Cause == watch.CauseInitial
 	box.setObject(d.event.New)
 
 	// Only objects that are really created while removals are waiting count
 	// against the limit of the backlog.
-	if d.event.Old == nil && !isFirstList {
+	if d.event.Old == nil && !d.isFirstList() {
 		box.present.createdDuring = e.backlogs[d.key.Namespace]
 	}
 
@@ -178,7 +205,7 @@ func (e *Engine) postObject(box *mailbox, d *delivery) {
 
 	// A failure that an earlier process has saved can force a run, or prevent
 	// one.
-	if isFirstList && e.worksOn(d.key) {
+	if d.isFirstList() && e.isResponsible(d) {
 		d.wanted = e.restore(d.key, box, d.wanted)
 	}
 	if d.wanted {

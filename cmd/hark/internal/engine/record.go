@@ -136,6 +136,12 @@ func (e *Engine) recordFinalizerStep(r *controller.Reconcile, box *mailbox) {
 		return
 	}
 
+	// A stop before the finalizer's turn has interrupted no request, and must not
+	// hide a saved failure from Engine.Failures.
+	if r.Outcome == workqueue.Interrupted && errors.Is(r.Err, errNotBegun) {
+		return
+	}
+
 	// A reconcile that succeeds without running the program ends as skipped. Any
 	// other outcome means that a request of the finalizer has failed or was
 	// interrupted, or that checkCleanupCanRun has prevented it.

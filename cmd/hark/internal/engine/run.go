@@ -31,12 +31,15 @@ import (
 // skip returns the result of a reconcile in which the program did not run.
 func skip() (workqueue.Result, error) { return workqueue.Result{}, workqueue.ErrSkipped }
 
+// errNotBegun marks the error of a reconcile that has not got to its work.
+var errNotBegun = errors.New("the reconcile has not begun its work")
+
 // reconcile is the function of the controller. It does the oldest work in the
 // mailbox of a key.
 func (e *Engine) reconcile(ctx context.Context, r *controller.Reconcile) (workqueue.Result, error) {
 	// The key may have been queued before its event has reached the mailbox.
 	if err := e.flushScoped(ctx); err != nil {
-		return workqueue.Result{}, err
+		return workqueue.Result{}, &markedError{error: err, mark: errNotBegun}
 	}
 
 	cleanupIsDue := e.finalizer != nil && e.finalizer.IsDue(r.Key)

@@ -175,6 +175,53 @@ func TestState_keepsARunThatAStopHasInterrupted(t *testing.T) {
 	}
 }
 
+func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
+	for name, tc := range map[string]struct {
+		delay  time.Duration // from the end of the object's run to the change
+		fields map[string]any
+		wakes  bool
+	}{
+		"a change by somebody else":    {delay: time.Second, wakes: true},
+		"a change that --when rejects": {delay: time.Second, fields: map[string]any{"spec": "rejected"}},
+		"a write by the program":       {delay: time.Second, fields: by("hark-run", "2000-01-01T00:00:01Z")},
+		"a change just after the run":  {delay: time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := settings{Once: true, Workers: 2}
+			options.When = func(object, _ map[string]any) (bool, error) { return object["spec"] != "rejected", nil }
+			options.Save = func(s *State) error { options.State = s; return nil }
+
+			// "slow" keeps the first pass going while "a" changes.
+			synctest.Test(t, func(t *testing.T) {
+				w := begin(t, options, func(_ context.Context, r *hook.Request) (hook.Result, error) {
+					if r.Key.Name == "a" {
+						return hook.Result{}, &hook.ParkError{Reason: "no"}
+					}
+					time.Sleep(time.Minute)
+					return hook.Result{}, nil
+				})
+				w.deliver(pods, "a", watch.CauseInitial, by("hark-run", "2000-01-01T00:00:00Z"))
+				w.deliver(pods, "slow", watch.CauseInitial)
+				w.synced()
+				time.Sleep(tc.delay)
+				w.set(pods, "a", tc.fields)
+				w.finished()
+				w.expectRuns(2)
+			})
+
+			synctest.Test(t, func(t *testing.T) {
+				w := begin(t, options, nil)
+				w.version = 2
+				w.deliver(pods, "a", watch.CauseInitial) // version 3, as after the change
+				w.synced()
+				if s := w.finished(); s.Clean() != tc.wakes || (s.Done == 1) != tc.wakes {
+					t.Errorf("the next pass ends with %+v; want a run: %t", s, tc.wakes)
+				}
+			})
+		})
+	}
+}
+
 func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	var kept *State
 	options := settings{

@@ -18,7 +18,8 @@ import (
 // term begins, is about to close, and has ended.
 //
 // Mailboxes collect work only during a term. Outside of one they merely track
-// their objects, so that the next term can begin with a run for each.
+// their objects, so that the next term can begin with a run for each. The
+// exception is a first list that a stop has overtaken: see Engine.isResponsible.
 
 // worksOn reports whether a key belongs to a current term. The caller holds mu.
 func (e *Engine) worksOn(k controller.Key) bool {

@@ -81,6 +81,7 @@ type settings struct {
 	Timeout, Grace, Debounce, Resync, StuckGrace time.Duration
 	Backoff                                      workqueue.Backoff
 	Once, Named, AllowStale, Jitter              bool
+	WaitsForNamespaces                           bool
 	On                                           map[watch.EventType]bool
 	When                                         func(object, old map[string]any) (bool, error)
 	State                                        *State
@@ -96,6 +97,8 @@ type settings struct {
 	Lane                                         func(controller.Key) string
 	// WrapContext returns the engine's context for that of the Elector. It may be nil.
 	WrapContext func(context.Context) context.Context
+	// Feed adds and runs the informers. If it is nil, the test delivers the events.
+	Feed func(context.Context, *Engine) error
 }
 
 func (s settings) options() Options {
@@ -135,6 +138,7 @@ func (s settings) options() Options {
 		OnSaveError:      s.OnSaveError,
 	}
 
+	o.WaitsForNamespaces = s.WaitsForNamespaces
 	o.Lane = s.Lane
 	o.Queue.Backoff = s.Backoff
 	o.Queue.RetryLimit = s.RetryLimit
@@ -242,7 +246,11 @@ func begin(t *testing.T, s settings, work func(context.Context, *hook.Request) (
 		if s.WrapContext != nil {
 			running = s.WrapContext(ctx)
 		}
-		w.result, w.err = w.engine.Run(running, w.waitForEnd)
+		feed := w.waitForEnd
+		if s.Feed != nil {
+			feed = func(ctx context.Context) error { return s.Feed(ctx, w.engine) }
+		}
+		w.result, w.err = w.engine.Run(running, feed)
 	}()
 
 	synctest.Wait()
