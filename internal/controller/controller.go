@@ -85,11 +85,8 @@ type Controller struct {
 	// waits.go.
 	refusedSince map[Key]time.Time
 	// handledKeys has an entry for each object in failedMappings, with the keys
-	// that a retry leaves alone. It would otherwise wake a parked key each time.
-	// A key is true if it was queued without an object. It is false if it had an
-	// object, and then stays only while the mapping returns it, so that deleted
-	// objects do not pile up. An entry is replaced, and never modified.
-	handledKeys map[mappedObject]map[Key]bool
+	// that a retry leaves alone. An entry is replaced, and never modified.
+	handledKeys map[mappedObject]map[Key]keyHandling
 
 	// When a namespace enters or leaves the caches, the controller finds its keys
 	// through the objects in the stores. The remaining fields hold keys that have
@@ -119,7 +116,7 @@ func New(o Options) *Controller {
 		running:      map[Key]*Reconcile{},
 		expected:     map[Key]expectations{},
 		refusedSince: map[Key]time.Time{},
-		handledKeys:  map[mappedObject]map[Key]bool{},
+		handledKeys:  map[mappedObject]map[Key]keyHandling{},
 	}
 	c.observers.init()
 	c.requeueRounds.init()

@@ -21,60 +21,106 @@ type mappedObject struct {
 	key    watch.Key
 }
 
+// keyHandling says whether the calls of a mapping for one object have handled a
+// key, and how. A retry leaves a handled key alone, because it would otherwise
+// wake a parked key each time.
+type keyHandling uint8
+
+const (
+	// keyNotHandled is the state of all keys that Controller.handledKeys lacks.
+	keyNotHandled keyHandling = iota
+
+	// keyHadObject means that a failed call has returned the key while it had an
+	// object. The state lasts only while the mapping returns the key, so that
+	// deleted objects do not pile up.
+	keyHadObject
+
+	// keyQueued means that a call has queued the key while it had no object. The
+	// state lasts until the key needs another reconcile, even if later calls leave
+	// it out, because a mapping may fail at a different point each time.
+	keyQueued
+)
+
 // noteMapping records the result of a mapping, and schedules a retry if err is
 // not nil. wanted selects the keys that needed a reconcile, of which the caller
 // has queued those that the mapping returned.
 func (c *Controller) noteMapping(
 	s *Source, objectKey watch.Key, wanted func(Key) bool, keys []Key, err error,
 ) {
-	hasResult := err != nil || len(keys) > 0
+	hasFailed := err != nil
+	hasResult := hasFailed || len(keys) > 0
 	if !hasResult || !s.isRemapped() {
 		return
 	}
 
 	// A success matters only before a retry, which must not queue its keys again.
-	o := mappedObject{source: s, key: objectKey}
-	earlier, isRetried := c.handledKeysOf(o)
-	if err == nil && !isRetried {
+	earlier, isRetried := c.handledKeysOf(mappedObject{source: s, key: objectKey})
+	if !hasFailed && !isRetried {
 		return
 	}
-	o.key = objectKey.Clone()
 
-	// A mapping may fail at a different point each time, so the keys that earlier
-	// calls have queued still count, unless they are wanted again.
-	handled := map[Key]bool{}
-	for k, wasQueued := range earlier {
-		if wasQueued && !wanted(k) {
-			handled[k] = true
+	// The key's strings may point into the object, which must not be kept alive.
+	o := mappedObject{source: s, key: objectKey.Clone()}
+	handled := c.mergeHandledKeys(earlier, wanted, keys, hasFailed)
+	if hasFailed {
+		c.scheduleRetry(o, handled)
+	} else {
+		c.updateRetry(o, handled)
+	}
+}
+
+// mergeHandledKeys returns the keys that are handled after a call of a mapping.
+// earlier holds those that were handled before it, and is not modified. wanted
+// and keys are as for noteMapping.
+func (c *Controller) mergeHandledKeys(
+	earlier map[Key]keyHandling, wanted func(Key) bool, keys []Key, hasFailed bool,
+) map[Key]keyHandling {
+	// The keys that earlier calls have queued still count, unless they are wanted
+	// again.
+	handled := map[Key]keyHandling{}
+	for k, handling := range earlier {
+		if handling == keyQueued && !wanted(k) {
+			handled[k] = keyQueued
 		}
 	}
+
+	// Add the keys that this call has returned.
 	for _, k := range keys {
-		wasQueued, wasHandled := earlier[k]
 		switch {
 		case c.Object(k) != nil:
 			// After a success, keeping these keys would only cost memory, because
 			// the retry skips a key that has an object.
-			if err != nil {
-				handled[k] = false
+			if hasFailed {
+				handled[k] = keyHadObject
 			}
 		case wanted(k):
-			handled[k] = true
-		case wasHandled:
-			handled[k] = wasQueued
+			handled[k] = keyQueued
+		case earlier[k] != keyNotHandled:
+			handled[k] = earlier[k]
 		}
 	}
 
 	// The workers drop a key whose namespace is not in the stores.
-	maps.DeleteFunc(handled, func(k Key, _ bool) bool { return !c.HasNamespace(k) })
+	maps.DeleteFunc(handled, func(k Key, _ keyHandling) bool { return !c.HasNamespace(k) })
+	return handled
+}
 
+// scheduleRetry has an object mapped again after its backoff. That retry leaves
+// the handled keys alone.
+func (c *Controller) scheduleRetry(o mappedObject, handled map[Key]keyHandling) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil {
-		c.failedMappings.AddRateLimited(o)
-	}
+	c.failedMappings.AddRateLimited(o)
+	c.handledKeys[o] = handled
+}
+
+// updateRetry replaces the handled keys of an object that waits for a retry.
+func (c *Controller) updateRetry(o mappedObject, handled map[Key]keyHandling) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
 	// If the last retry has ended meanwhile, nothing would remove the entry.
-	if _, isRetried = c.handledKeys[o]; isRetried || err != nil {
+	if _, isRetried := c.handledKeys[o]; isRetried {
 		c.handledKeys[o] = handled
 	}
 }
@@ -96,10 +142,7 @@ func (c *Controller) retryFailedMappings(ctx context.Context) {
 // have missed and that have no object.
 func (c *Controller) retryMapping(o mappedObject) {
 	handled, _ := c.handledKeysOf(o)
-	isMissed := func(k Key) bool {
-		_, isHandled := handled[k]
-		return !isHandled && c.Object(k) == nil
-	}
+	isMissed := func(k Key) bool { return handled[k] == keyNotHandled && c.Object(k) == nil }
 
 	store := o.source.Informer.Store()
 	if object, exists := store.Get(o.key); exists {
@@ -124,7 +167,7 @@ func (c *Controller) retryMapping(o mappedObject) {
 
 // handledKeysOf returns the entry of an object in Controller.handledKeys. The
 // caller must not modify it.
-func (c *Controller) handledKeysOf(o mappedObject) (keys map[Key]bool, isRetried bool) {
+func (c *Controller) handledKeysOf(o mappedObject) (keys map[Key]keyHandling, isRetried bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	keys, isRetried = c.handledKeys[o]
