@@ -1,16 +1,20 @@
 package hark_test
 
 // These functions are the snippets of the pages in docs. A test of
-// suites/repository compares them. The test at the end checks the README's
-// controller.
+// suites/repository compares them. The tests at the end check the controllers
+// of the page on mappings and of the README.
 
 import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes"
@@ -20,6 +24,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
 )
@@ -147,6 +152,82 @@ func withShards(ctx context.Context, client *kube.Client, reconcile hark.Reconci
 	manager := hark.NewManager(client, hark.ManagerOptions{Replicas: elector})
 	hark.New(manager, hark.Options[appsv1.Deployment]{Reconcile: reconcile})
 	return manager.Run(ctx)
+}
+
+func deploymentsOfJob(ctx context.Context, c *hark.Cache, job *batchv1.Job) ([]hark.Key, error) {
+	deployments, err := hark.ListReadOnly[appsv1.Deployment](ctx, c,
+		hark.InNamespace(job.Namespace), hark.MatchingField("database", job.Labels["database"]))
+	var keys []hark.Key
+	for _, d := range deployments {
+		keys = append(keys, hark.Key{Namespace: d.Namespace, Name: d.Name})
+	}
+	return keys, err
+}
+
+func deploymentsOfPod(ctx context.Context, c *hark.Cache, pod *corev1.Pod) ([]hark.Key, error) {
+	jobKey := hark.Key{Namespace: pod.Namespace, Name: pod.Labels[batchv1.JobNameLabel]}
+	job, err := hark.GetReadOnly[batchv1.Job](ctx, c, jobKey)
+	if apierrors.IsNotFound(err) {
+		return nil, nil // the Job's own event reconciles its Deployments
+	}
+	if err != nil {
+		return nil, err
+	}
+	return deploymentsOfJob(ctx, c, job)
+}
+
+func addController(manager *hark.Manager, reconcile hark.Reconcile[appsv1.Deployment]) {
+	byDatabase := hark.IndexField("database", func(d *appsv1.Deployment) []string {
+		return []string{d.Annotations["database"]}
+	})
+	hark.New(manager, hark.Options[appsv1.Deployment]{
+		Reconcile: reconcile,
+		Indexes:   []hark.Index{byDatabase},
+		Watches: []hark.Watch{
+			hark.Watches(deploymentsOfJob).WithLabelSelector("database"),
+			hark.Watches(deploymentsOfPod).WithLabelSelector(batchv1.JobNameLabel),
+		},
+	})
+}
+
+func TestMappings_reconcileOnlyTheDeploymentsOfADatabase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		server := harktest.StartWith(t, harktest.Options{InMemory: true})
+		for _, name := range []string{"blog", "shop"} {
+			rig.Must(t, server.Create(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+				Namespace: "default", Name: name, Annotations: map[string]string{"database": name + "-db"},
+			}}))
+		}
+
+		var reconciled rig.Lines
+		manager := hark.NewManager(rig.Connect(t, server.Config()), hark.ManagerOptions{})
+		addController(manager, func(_ context.Context, _ *hark.Cache, k hark.Key, _ *appsv1.Deployment) (hark.Result, error) {
+			reconciled.Add(k.Name)
+			return hark.Result{}, nil
+		})
+		rig.Start(t, manager)
+		rig.Settle(time.Minute)
+
+		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", Name: "migrate", Labels: map[string]string{"database": "shop-db"},
+		}}
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "default", Name: "migrate-1", Labels: map[string]string{batchv1.JobNameLabel: "migrate"},
+		}}
+		expect := func(want string, change func() error) {
+			t.Helper()
+			reconciled.Clear()
+			rig.Must(t, change())
+			rig.Settle(time.Minute)
+			reconciled.Want(t, want)
+		}
+
+		// Without its Job, a pod concerns no Deployment.
+		expect("", func() error { return server.Create(ctx, pod) })
+		expect("shop", func() error { return server.Create(ctx, job) })
+		expect("shop", func() error { return server.Delete(ctx, pod) })
+	})
 }
 
 // atLeastThree is the controller of the README.

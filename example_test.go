@@ -3,6 +3,7 @@ package hark_test
 import (
 	"context"
 	"fmt"
+	"log"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -96,6 +97,69 @@ func Example() {
 func ExampleWatch() {
 	secrets := hark.Owns[corev1.Secret]().WithLabelSelector("app.kubernetes.io/managed-by=me").OnDemand()
 	_ = hark.Options[appsv1.Deployment]{Watches: []hark.Watch{secrets}}
+}
+
+// Each ConfigMap names a Secret. The mapping finds the ConfigMaps of a Secret
+// with an index, so they are reconciled when that Secret changes.
+func ExampleWatches() {
+	bySecret := hark.IndexField("secret", func(m *corev1.ConfigMap) []string {
+		return []string{m.Data["secret"]}
+	})
+	configMapsOf := func(ctx context.Context, c *hark.Cache, secret *corev1.Secret) ([]hark.Key, error) {
+		configMaps, err := hark.ListReadOnly[corev1.ConfigMap](ctx, c,
+			hark.InNamespace(secret.Namespace), hark.MatchingField("secret", secret.Name))
+		var keys []hark.Key
+		for _, m := range configMaps {
+			keys = append(keys, hark.Key{Namespace: m.Namespace, Name: m.Name})
+		}
+		return keys, err
+	}
+
+	// With a real cluster, get the client from kube.Connect.
+	server, err := harktest.New(harktest.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer server.Close()
+	client, err := kube.New(server.Config(), kube.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	reconciled := make(chan hark.Key, 10)
+	manager := hark.NewManager(client, hark.ManagerOptions{})
+	controller := hark.New(manager, hark.Options[corev1.ConfigMap]{
+		Indexes: []hark.Index{bySecret},
+		Watches: []hark.Watch{hark.Watches(configMapsOf)},
+		Reconcile: func(_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			reconciled <- k
+			return hark.Result{}, nil
+		},
+	})
+	ctx, stop := context.WithCancel(context.Background())
+	done := make(chan error)
+	go func() { done <- manager.Run(ctx) }()
+	<-controller.Synced()
+
+	create := func(object harktest.Object) {
+		if err := server.Create(ctx, object); err != nil {
+			log.Fatal(err)
+		}
+	}
+	create(&corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Data:       map[string]string{"secret": "tls"},
+	})
+	fmt.Println("the new ConfigMap reconciles", <-reconciled)
+	create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tls"}})
+	fmt.Println("its Secret reconciles", <-reconciled)
+
+	stop()
+	fmt.Println("ended:", <-done)
+	// Output:
+	// the new ConfigMap reconciles default/web
+	// its Secret reconciles default/web
+	// ended: <nil>
 }
 
 // A Service is reconciled again when one of its pods comes, goes or gets an

@@ -82,7 +82,8 @@ func ReadsObject(example runtime.Object) Watch {
 // EnqueueRequestsFromMapFunc in controller-runtime. When an object changes, keys
 // is called for its old and its new version, and returns the objects to
 // reconcile. The kind may be the controller's own. An update is mapped only if
-// all filters return true: see Options.Filter.
+// all filters return true: see Options.Filter. For a guide, see
+// https://github.com/gocampus/hark/blob/main/docs/guide/mappings.md.
 //
 // If ManagerOptions.Namespaces limits the objects that the controller reconciles,
 // a key outside of those namespaces is dropped, and so is one without a namespace.
@@ -96,16 +97,16 @@ func ReadsObject(example runtime.Object) Watch {
 // it should return no keys and no error.
 //
 // If keys fails or panics for a change, or the object cannot be decoded, the
-// controller logs that and reconciles all existing objects. If that happens
-// again, it pauses between these rounds: for 5 s at first, and for 2 minutes at
-// most. A read that fails only because the object's own namespace is still being
-// listed is not logged, and may cause no round.
+// controller logs that, reconciles all existing objects, and maps all watched
+// objects again. If failures continue, it pauses between these rounds: for 5 s at
+// first, and for 2 minutes at most. A read that fails only because the object's
+// own namespace is still being listed is not logged, and may cause no round.
 //
 // The controller also retries a failed call with the same pauses, even on a
 // standby, until it succeeds or the object is gone. Retries are not logged. They
 // reconcile a key only if it has no object and the earlier calls have missed it.
-// A retry gets the current version of the object, so a failure for an old
-// version or for a deleted object is not made up for.
+// A retry gets the current version of the object, so a call that has failed for
+// an old version or for a deleted object is never repeated.
 //
 // Watches panics if keys is nil. To watch a kind without a mapping function, use
 // Reads.
