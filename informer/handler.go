@@ -15,6 +15,9 @@ import (
 // may be nil. They may keep their objects, but must not modify them, as in
 // client-go.
 //
+// An object is decoded once for each handler, so many handlers cost much more CPU
+// than in client-go or in package clientgo.
+//
 // A read of another informer fails while that informer is stale, and the event
 // does not come again. So enqueue a key, and read in a worker that can retry, or
 // set AllowStale for the other informer.

@@ -381,8 +381,8 @@ const texts = {
   scope: ['The watched namespaces changed', '监听的命名空间有变化'],
   takeover: ['Existed when this process became the leader', '本进程成为 leader 时已存在'],
   'requeue-all': [
-    'A change could not be mapped, or an optional kind came or went, so all keys run',
-    '有变化无法映射到 key，或可选类型出现、消失，因此全部运行',
+    'A change could not be mapped, or an optional kind came or went',
+    '有变化无法映射到 key，或可选类型出现、消失',
   ],
   merged: ['{n} changes as one', '{n} 次变化合并处理'],
   initial: ['Existed when the controller started', '控制器启动时已存在'],

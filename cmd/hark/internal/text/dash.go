@@ -105,8 +105,8 @@ var dashStates = map[string]Message{
 		"existed when this process became the leader",
 		"本进程成为 leader 时已存在"),
 	"requeue-all": message(
-		"a change could not be mapped, or an optional kind came or went, so all keys run",
-		"有变化无法映射到 key，或可选类型出现、消失，因此全部运行"),
+		"a change could not be mapped, or an optional kind came or went",
+		"有变化无法映射到 key，或可选类型出现、消失"),
 
 	// What happened to an object, or why it is absent.
 	"added":      message("added", "已创建"),
