@@ -178,7 +178,10 @@ func deploymentsOfPod(ctx context.Context, c *hark.Cache, pod *corev1.Pod) ([]ha
 
 func addController(manager *hark.Manager, reconcile hark.Reconcile[appsv1.Deployment]) {
 	byDatabase := hark.IndexField("database", func(d *appsv1.Deployment) []string {
-		return []string{d.Annotations["database"]}
+		if name := d.Annotations["database"]; name != "" {
+			return []string{name}
+		}
+		return nil
 	})
 	hark.New(manager, hark.Options[appsv1.Deployment]{
 		Reconcile: reconcile,
