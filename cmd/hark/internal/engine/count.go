@@ -29,7 +29,7 @@ func (e *Engine) countRemoved(k controller.Key, box *mailbox, inst *instance) {
 		return
 	}
 
-	if !inst.hasFailed() {
+	if !inst.countsAsFailed() {
 		return
 	}
 

@@ -162,7 +162,7 @@ func (e *Engine) restore(k controller.Key, box *mailbox, wanted bool) bool {
 		// A stop may come before that run, so a placeholder keeps the key in the
 		// state until then.
 		inst.result = failing
-		inst.failure = Failure{Key: k, Error: saved.Error}
+		inst.failure = Failure{Key: k}
 		return true
 	}
 	if finalizerHasWork {

@@ -181,6 +181,12 @@ func (inst *instance) returnCauses(causes []telemetry.Cause) {
 
 func (inst *instance) hasFailed() bool { return inst.result == failing || inst.result == parked }
 
+// countsAsFailed is like hasFailed, but is false for a placeholder, whose object
+// only waits for a run.
+func (inst *instance) countsAsFailed() bool {
+	return inst.hasFailed() && !inst.failure.onlyRequestsRun()
+}
+
 // awaitsRemovalRun reports whether the program has not yet handled the removal.
 func (inst *instance) awaitsRemovalRun() bool {
 	return inst.removal == removalAwaited || inst.removal == removalTried

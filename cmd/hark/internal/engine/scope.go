@@ -151,7 +151,7 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 	// changes that a list does not show.
 	losesChanges := inst.hasChanges() && (e.options.Once || e.options.EdgeTriggered)
 	switch {
-	case inst.hasFailed() && isAlone:
+	case inst.countsAsFailed() && isAlone:
 		failure := inst.failure
 		failure.UID = inst.object.UID()
 		e.abandon(failure)

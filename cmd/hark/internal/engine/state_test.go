@@ -222,6 +222,48 @@ func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
 	}
 }
 
+func TestState_countsNoFailureForAWokenObjectThatLeavesBeforeItsTurn(t *testing.T) {
+	// "a" has changed since it was parked. "b" is newer, and takes the only worker.
+	options := settings{Workers: 1, State: &State{Keys: []SavedKey{{
+		Resource: "configmaps", Namespace: "default", Name: "a", ResourceVersion: "0",
+		Tries: 1, Parked: time.Unix(1, 0),
+	}}}}
+	slow := func(context.Context, *hook.Request) (hook.Result, error) {
+		time.Sleep(time.Minute)
+		return hook.Result{}, nil
+	}
+
+	for name, startAndLeave := range map[string]func(*testing.T) *world{
+		"the selector": func(t *testing.T) *world {
+			f := beginSelecting(t, options, slow, selectedMap("a"), selectedMap("b"))
+			f.expectRuns(1)
+			f.change("a", unselect)
+			return f.world
+		},
+		"with its namespace": func(t *testing.T) *world {
+			f := beginScoping(t, options, slow)
+			f.scope.Set(nil)
+			time.Sleep(time.Second)
+			f.do(f.server.Create(t.Context(), selectedMap("a")))
+			f.do(f.server.Create(t.Context(), selectedMap("b")))
+			f.scope.Set(tenants)
+			time.Sleep(time.Second)
+			f.scope.Set(nil)
+			return f.world
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := startAndLeave(t)
+				time.Sleep(time.Hour)
+				if s := w.end(); !s.Clean() {
+					t.Errorf("summary %+v; want nothing undone", s)
+				}
+			})
+		})
+	}
+}
+
 func TestRetryParked_runsObjectsThatHaveNotChanged(t *testing.T) {
 	var kept *State
 	options := settings{

@@ -119,13 +119,12 @@ func (e *Engine) summarizeMailboxes(s *Summary) {
 	waiting := maps.Clone(e.waitingCleanups)
 	for k, box := range e.mailboxes.All() {
 		for _, inst := range box.instances() {
-			hasFailedRun := inst.hasFailed() && !inst.failure.onlyRequestsRun()
 			switch {
 			case box.isRunning(inst) && e.isStopping():
 				// A run that has not ended by now is stuck.
 				delete(waiting, k)
 				s.Interrupted++
-			case hasFailedRun || inst.result == interrupted:
+			case inst.countsAsFailed() || inst.result == interrupted:
 				delete(waiting, k)
 				s.add(box, inst)
 			case e.waitingCleanups[k]:
