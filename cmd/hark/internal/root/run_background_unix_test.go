@@ -59,6 +59,9 @@ func TestSetsidRecipe_letsAJobOutliveItsRun(t *testing.T) {
 		"a command": `sh "$JOB_DIR/job"`,
 		"a list":    `sh "$JOB_DIR/job" && echo finished`,
 		"a pipe":    `sh "$JOB_DIR/job" | cat`,
+
+		// If sh is bash, two parentheses in a row begin an arithmetic expression.
+		"a subshell": `(sh "$JOB_DIR/job")`,
 	} {
 		t.Run(name, func(t *testing.T) { checkJobOutlivesItsRun(t, job) })
 	}

@@ -124,6 +124,6 @@ var (
 		"warning: the program has exited without waiting for a child process, whose work may be lost",
 		"警告：程序没有等子进程结束就退出了，子进程的工作可能会丢失")
 	TryWaitOrSetsid = message(
-		`end the script with "wait"; to let a job outlive the run, start it with: setsid sh -c '(JOB) >/dev/null 2>&1 &'`,
-		`在脚本末尾加上 "wait"；如果任务需要在本次运行结束后继续执行，请这样启动它：setsid sh -c '(JOB) >/dev/null 2>&1 &'`)
+		`end the script with "wait"; to let a job outlive the run, start it with: setsid sh -c '( JOB ) >/dev/null 2>&1 &'`,
+		`在脚本末尾加上 "wait"；如果任务需要在本次运行结束后继续执行，请这样启动它：setsid sh -c '( JOB ) >/dev/null 2>&1 &'`)
 )
