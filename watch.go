@@ -98,8 +98,8 @@ func ReadsObject(example runtime.Object) Watch {
 //
 // If keys fails or panics for a change, or the object cannot be decoded, the
 // controller logs that, reconciles all existing objects, and maps all watched
-// objects again. If failures continue, it pauses between these rounds: for 5 s at
-// first, and for 2 minutes at most. A read that fails only because the object's
+// objects again. If further changes fail, it pauses between these rounds: for 5 s
+// at first, and for 2 minutes at most. A read that fails only because the object's
 // own namespace is still being listed is not logged, and may cause no round.
 //
 // The controller also retries a failed call with the same pauses, even on a

@@ -45,7 +45,8 @@ func TestStop_forgetsNothingAtAnyStepOfAStart(t *testing.T) {
 			settings: settings{On: onUpdate, Finalizer: finalizer, Grace: time.Minute}, hasState: true,
 		},
 	} {
-		for _, setup.isLate = range []bool{false, true} {
+		for _, isLate := range []bool{false, true} {
+			setup.isLate = isLate
 			t.Run(fmt.Sprintf("%s, late namespace %t", name, setup.isLate), func(t *testing.T) {
 				// The last start ends before its step, and so shows the result without a stop.
 				for step, wasReached := 1, true; wasReached; step++ {
@@ -64,8 +65,9 @@ type startSetup struct {
 	finalizers []string // on each object
 }
 
-// startNames says what has happened to each object, if there is a state. "mended"
-// was parked, and has changed since. The program succeeds for all of them.
+// startNames holds the names of the selected objects, for all of which the program
+// succeeds. In a setup with a state, each name tells how the earlier process left
+// its object. A mended object was parked, and has changed since.
 var startNames = []string{"new", "failing", "parked", "mended-1", "mended-2"}
 
 func isMended(name string) bool { return strings.HasPrefix(name, "mended") }
