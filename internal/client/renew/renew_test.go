@@ -29,16 +29,20 @@ import (
 
 // server answers 401 unless the Authorization header equals accepts.
 type server struct {
-	accepts string
-	seen    []string
+	accepts         string
+	allowsAnonymous bool // a request without the header gets 403 instead
+	seen            []string
 }
 
 func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	header := r.Header.Get("Authorization")
 	s.seen = append(s.seen, header)
 	code := http.StatusUnauthorized
-	if header == s.accepts {
+	switch {
+	case header == s.accepts:
 		code = http.StatusOK
+	case header == "" && s.allowsAnonymous:
+		code = http.StatusForbidden
 	}
 	return &http.Response{StatusCode: code, Body: http.NoBody}, nil
 }
@@ -159,6 +163,28 @@ func TestCredentials_followTheLoadedConfiguration(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A server that allows anonymous requests answers them with 403, not with 401.
+func TestCredentials_areRenewedAfterALogout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		loaded := "old"
+		s := &server{accepts: "Bearer new", allowsAnonymous: true}
+		do := connect(t, s, &rest.Config{Host: "server.test", BearerToken: loaded}, func() (*rest.Config, error) {
+			return &rest.Config{Host: "server.test", BearerToken: loaded}, nil
+		})
+
+		loaded = ""
+		if code := do("GET", ""); code != http.StatusUnauthorized {
+			t.Errorf("after the logout: %d; want 401", code)
+		}
+
+		loaded = "new"
+		time.Sleep(minLoadInterval)
+		if code := do("GET", ""); code != http.StatusOK {
+			t.Errorf("after the next login: %d; want 200", code)
+		}
+	})
 }
 
 // roundTripperFunc has a type whose values panic if they are compared.
