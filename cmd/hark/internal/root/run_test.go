@@ -104,12 +104,14 @@ func writeResult(answer string) {
 }
 
 // answerDone answers a request with success, with or without --stream.
-func answerDone(request []byte) {
+func answerDone(request []byte) { writeResult(doneAnswer(request)) }
+
+func doneAnswer(request []byte) string {
 	var r struct{ ID string }
 	if err := json.Unmarshal(request, &r); err != nil {
 		panic(err)
 	}
-	writeResult(fmt.Sprintf(`{"id":%q}`, r.ID))
+	return fmt.Sprintf(`{"id":%q}`, r.ID)
 }
 
 // program returns the path of the test binary, and sets the environment so that

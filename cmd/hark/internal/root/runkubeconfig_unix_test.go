@@ -56,6 +56,22 @@ func programConfig(t *testing.T, hark *live) (config *rest.Config, namespace str
 	return config, namespace
 }
 
+// awaitReload returns when an idle hark has seen the latest change of the user's
+// kubeconfig. path is the program's kubeconfig, which hark restores in the same
+// loop. The first round that does so may have begun before the change.
+func awaitReload(t *testing.T, path string) {
+	t.Helper()
+	for range 2 {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+		waitUntil(t, "the program's kubeconfig", func() bool {
+			_, err := os.Stat(path)
+			return err == nil
+		})
+	}
+}
+
 // editKubeconfig adds the context "prod" to the cluster's kubeconfig, and makes further changes.
 func (c *cluster) editKubeconfig(edit func(*api.Config)) {
 	config, err := clientcmd.LoadFromFile(c.kubeconfig)
@@ -155,14 +171,8 @@ func TestRun_programGetsNoRefreshTokenThatAppearsLater(t *testing.T) {
 	c.logIn(newer, "")
 	waitUntil(t, "the new ID token", func() bool { return strings.Contains(read(t, path), newer) })
 
-	// hark writes the program's kubeconfig after each change of the user's. So when
-	// the file is back, hark has seen the refresh token.
-	c.do(os.Remove(path))
 	c.logIn(idToken(2102), firstRefreshToken)
-	waitUntil(t, "the program's kubeconfig", func() bool {
-		_, err := os.Stat(path)
-		return err == nil
-	})
+	awaitReload(t, path)
 	if got := read(t, path); strings.Contains(got, firstRefreshToken) || !strings.Contains(got, newer) {
 		t.Errorf("the program has not kept its login:\n%s", got)
 	}

@@ -1,0 +1,170 @@
+package runner
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/cert"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/process"
+	"github.com/gocampus/hark/internal/testing/logtest"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// authorities returns two unrelated certificate authorities.
+var authorities = sync.OnceValues(func() (a, b []byte) {
+	a, _, _ = cert.GenerateSelfSignedCertKey("a", nil, nil)
+	b, _, _ = cert.GenerateSelfSignedCertKey("b", nil, nil)
+	return a, b
+})
+
+// sharing is a Runner that shares its connection, in virtual time.
+type sharing struct {
+	t          *testing.T
+	runner     *Runner
+	connection *connect.Flags
+	stderr     *logtest.Buffer
+	path       string // the program's kubeconfig; "" in a dry run
+}
+
+// share starts to share a connection with the first of authorities and a token.
+func share(t *testing.T, flags Flags, token string) *sharing {
+	s := &sharing{t: t, stderr: &logtest.Buffer{}}
+	env := cmdutil.NewEnv(cmdutil.Process{Err: s.stderr, Getenv: func(string) string { return "" }})
+	s.runner = &Runner{env: env, flags: &flags}
+	s.connection = &connect.Flags{Env: env, Kubeconfig: filepath.Join(t.TempDir(), "config")}
+
+	ca, _ := authorities()
+	s.logIn(ca, token)
+	_, _, err := s.connection.Config()
+	rig.Must(t, err)
+	stop, err := s.runner.ShareConnection(s.connection, "default")
+	rig.Must(t, err)
+	t.Cleanup(func() {
+		stop()
+		rig.Must(t, process.RemoveTempDir(env.TempDir))
+	})
+
+	for _, variable := range s.runner.Command.Env {
+		s.path = strings.TrimPrefix(variable, "KUBECONFIG=")
+	}
+	s.awaitPoll()
+	return s
+}
+
+// logIn overwrites the user's kubeconfig, and waits until the Runner has seen that.
+func (s *sharing) logIn(ca []byte, token string) {
+	s.writeUserKubeconfig(ca, token)
+	s.awaitPoll()
+}
+
+func (s *sharing) writeUserKubeconfig(ca []byte, token string) {
+	path := s.connection.Kubeconfig
+	rig.Must(s.t, clientcmd.WriteToFile(api.Config{
+		CurrentContext: "c",
+		Contexts:       map[string]*api.Context{"c": {Cluster: "c", AuthInfo: "u"}},
+		Clusters:       map[string]*api.Cluster{"c": {Server: "https://server.test", CertificateAuthorityData: ca}},
+		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: token}},
+	}, path))
+	rig.Must(s.t, os.Chtimes(path, time.Now(), time.Now())) // the real clock may not have moved
+}
+
+func (s *sharing) awaitPoll() {
+	time.Sleep(time.Second)
+	synctest.Wait()
+}
+
+// expectToken checks the token in the program's kubeconfig.
+func (s *sharing) expectToken(want string) {
+	s.t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", s.path)
+	rig.Must(s.t, err)
+	if config.BearerToken != want {
+		s.t.Errorf("the program has the token %.20q; want %.20q", config.BearerToken, want)
+	}
+}
+
+func TestShareConnection_passesOnOnlyLoginsOfTheSameCluster(t *testing.T) {
+	a, b := authorities()
+	type step struct {
+		ca          []byte
+		token, want string
+	}
+	for name, steps := range map[string][]step{
+		"new token":       {{a, "two", "two"}},
+		"logout":          {{a, "", "one"}, {a, "two", "two"}},
+		"another cluster": {{b, "other", "one"}, {b, "other again", "one"}, {a, "two", "two"}},
+		"rotation":        {{slices.Concat(a, b), "two", "two"}, {b, "three", "three"}},
+		"rotation while logged out": {
+			{slices.Concat(a, b), "", "one"}, {b, "two", "two"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := share(t, Flags{}, "one")
+				for _, step := range steps {
+					s.logIn(step.ca, step.token)
+					s.expectToken(step.want)
+				}
+			})
+		})
+	}
+}
+
+func TestShareConnection_keepsALoginThatCameAfterTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, _ := authorities()
+		s := share(t, Flags{}, "")
+		s.logIn(ca, "one")
+		s.logIn(ca, "")
+		s.expectToken("one")
+	})
+}
+
+func TestShareConnection_notesARotationInADryRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := authorities()
+		s := share(t, Flags{DryRun: true}, "one")
+		s.logIn(slices.Concat(a, b), "one")
+		if !s.connection.AcceptCA(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: b}}) {
+			t.Error("the new CA is refused")
+		}
+	})
+}
+
+func TestShareConnection_restoresTheFileWithinASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, _ := authorities()
+		s := share(t, Flags{}, "one")
+		s.logIn(ca, "two")
+
+		rig.Must(t, os.Remove(s.path))
+		s.awaitPoll()
+		s.expectToken("two")
+	})
+}
+
+func TestShareConnection_leavesAFileThatTheProgramHasEdited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := share(t, Flags{}, "one")
+		edited := strings.Replace(string(must.Get(os.ReadFile(s.path))), "token: one", "token: own", 1)
+		rig.Must(t, os.Remove(s.path))
+		rig.Must(t, os.WriteFile(s.path, []byte(edited), 0o600))
+
+		s.awaitPoll()
+		rig.Must(t, s.runner.restoreKubeconfig())
+		s.expectToken("own")
+	})
+}
