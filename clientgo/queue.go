@@ -10,7 +10,8 @@ import (
 
 // NewQueue is like NewTypedRateLimitingQueue of client-go, but namespaces share
 // the workers' time equally, measured from Get to Done. So a backlog in one
-// namespace does not hold up the others. Each namespace is first in, first out.
+// namespace does not hold up the others. Each namespace is first in, first out,
+// but the order between namespaces changes, even with one worker.
 //
 // Only the order of the items changes. Delays, retries, shutdown and the
 // workqueue_* metrics are still implemented by client-go. A queue with an empty

@@ -22,8 +22,11 @@ type Options[T comparable] struct {
 
 	// RetryLimit limits the retries of all items together. A retry takes a token
 	// when its pause has passed. An item that is added with Add needs no token,
-	// even if it has failed before. Queues may share a limiter. Nil means no
-	// limit.
+	// even if it has failed before. Nil means no limit.
+	//
+	// Queues of this package may share a limiter. Do not share it with a queue of
+	// client-go, which reserves tokens far ahead, so that the retries here would
+	// wait behind all of its own.
 	RetryLimit *rate.Limiter
 
 	// Fair makes the order depend on each item's Class, so that changes go
