@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -49,13 +50,14 @@ func (f *Flags) reload() (*rest.Config, error) {
 // before it drops the old one. If newer has only unknown ones, it may lead to
 // another cluster at the same address. AcceptCA then adds none, and returns false.
 func (f *Flags) AcceptCA(newer *rest.Config) bool {
-	// Resolved is read each time, because its CA may be a file that is rotated in place.
-	original, keys := authorityKeys(f.Resolved), authorityKeys(newer)
-
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	known := f.acceptedCAs.Union(original)
+	// The current CA is read again, because it may be a file that is rotated in place.
+	current := cmp.Or(f.lastAccepted, f.Resolved)
+	known := f.acceptedCAs.Union(authorityKeys(current))
+
+	keys := authorityKeys(newer)
 	canCompare := known.Len() > 0 && keys.Len() > 0
 	isOther := canCompare && known.Intersection(keys).Len() == 0
 	f.hasOtherCA.Store(isOther)
@@ -64,6 +66,7 @@ func (f *Flags) AcceptCA(newer *rest.Config) bool {
 	}
 
 	f.acceptedCAs = known.Union(keys)
+	f.lastAccepted = newer
 	return true
 }
 
