@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -18,11 +17,12 @@ import (
 func (f *Flags) RefuseOtherCA(ctx context.Context, onFailure func()) context.Context {
 	f.onOtherCA = onFailure
 
-	// A client with tokens from a credential plugin never calls reload, so only its
-	// handshakes show that the server has changed too.
+	// A client with tokens from a credential plugin or an auth provider never calls
+	// reload, so only its handshakes show that the server has changed too.
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
-			if isCertificateError(err) && f.hasOtherCA.Load() {
+			hasProvider := f.Resolved.ExecProvider != nil || f.Resolved.AuthProvider != nil
+			if hasProvider && isCertificateError(err) && f.hasOtherCA.Load() {
 				onFailure()
 			}
 		},
@@ -50,14 +50,13 @@ func (f *Flags) reload() (*rest.Config, error) {
 // before it drops the old one. If newer has only unknown ones, it may lead to
 // another cluster at the same address. AcceptCA then adds none, and returns false.
 func (f *Flags) AcceptCA(newer *rest.Config) bool {
+	// Resolved is read each time, because its CA may be a file that is rotated in place.
+	original, keys := authorityKeys(f.Resolved), authorityKeys(newer)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	// The current CA is read again, because it may be a file that is rotated in place.
-	current := cmp.Or(f.lastAccepted, f.Resolved)
-	known := f.acceptedCAs.Union(authorityKeys(current))
-
-	keys := authorityKeys(newer)
+	known := f.acceptedCAs.Union(original)
 	canCompare := known.Len() > 0 && keys.Len() > 0
 	isOther := canCompare && known.Intersection(keys).Len() == 0
 	f.hasOtherCA.Store(isOther)
@@ -66,7 +65,6 @@ func (f *Flags) AcceptCA(newer *rest.Config) bool {
 	}
 
 	f.acceptedCAs = known.Union(keys)
-	f.lastAccepted = newer
 	return true
 }
 

@@ -42,24 +42,20 @@ func TestAcceptCA_comparesTheKeysIfBothHaveSome(t *testing.T) {
 	}
 }
 
-// The kubeconfig does not change during such a rotation, so AcceptCA is not called
-// while the file has both.
-func TestAcceptCA_followsAFileThatIsRotatedInPlace(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "ca.crt")
-	withFile := &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAFile: path}}
+// The CA of a pod is such a file.
+func TestAcceptCA_followsTheOriginalFileIfItIsOverwritten(t *testing.T) {
+	withFile := &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAFile: filepath.Join(t.TempDir(), "ca.crt")}}
+	f := &Flags{Resolved: withFile}
 
-	for name, first := range map[string]*rest.Config{"from the start": withFile, "later": withCAData(authority(1))} {
-		f := &Flags{Resolved: first}
-		for _, key := range []byte{1, 2} {
-			if err := os.WriteFile(path, authority(key), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if !f.AcceptCA(withFile) {
-				t.Errorf("a file that is named %s is refused with key %d", name, key)
-			}
+	for _, key := range []byte{1, 2} {
+		if err := os.WriteFile(withFile.CAFile, authority(key), 0o600); err != nil {
+			t.Fatal(err)
 		}
-		if f.AcceptCA(withCAData(authority(3))) {
-			t.Errorf("after a file that is named %s, an unrelated CA is accepted", name)
+		if !f.AcceptCA(withFile) {
+			t.Errorf("the file is refused with key %d", key)
 		}
+	}
+	if f.AcceptCA(withCAData(authority(3))) {
+		t.Error("an unrelated CA is accepted")
 	}
 }

@@ -66,16 +66,17 @@ func share(t *testing.T, flags Flags, token string) *sharing {
 
 // logIn overwrites the user's kubeconfig, and waits until the Runner has seen that.
 func (s *sharing) logIn(ca []byte, token string) {
-	s.writeUserKubeconfig(ca, token)
+	s.writeUserKubeconfig(&api.Cluster{CertificateAuthorityData: ca}, token)
 	s.awaitPoll()
 }
 
-func (s *sharing) writeUserKubeconfig(ca []byte, token string) {
+func (s *sharing) writeUserKubeconfig(cluster *api.Cluster, token string) {
+	cluster.Server = "https://server.test"
 	path := s.connection.Kubeconfig
 	rig.Must(s.t, clientcmd.WriteToFile(api.Config{
 		CurrentContext: "c",
 		Contexts:       map[string]*api.Context{"c": {Cluster: "c", AuthInfo: "u"}},
-		Clusters:       map[string]*api.Cluster{"c": {Server: "https://server.test", CertificateAuthorityData: ca}},
+		Clusters:       map[string]*api.Cluster{"c": cluster},
 		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: token}},
 	}, path))
 	rig.Must(s.t, os.Chtimes(path, time.Now(), time.Now())) // the real clock may not have moved
@@ -121,6 +122,25 @@ func TestShareConnection_passesOnOnlyLoginsOfTheSameCluster(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestShareConnection_notesARotationWithinTheFileOfTheCA(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := authorities()
+		s := share(t, Flags{}, "one")
+		file := filepath.Join(t.TempDir(), "ca.crt")
+		rig.Must(t, os.WriteFile(file, a, 0o600))
+		s.writeUserKubeconfig(&api.Cluster{CertificateAuthority: file}, "one")
+		s.awaitPoll()
+
+		// Only the file ever lists both, and the kubeconfig does not change meanwhile.
+		rig.Must(t, os.WriteFile(file, slices.Concat(a, b), 0o600))
+		s.awaitPoll()
+		rig.Must(t, os.Remove(file))
+
+		s.logIn(b, "two")
+		s.expectToken("two")
+	})
 }
 
 func TestShareConnection_keepsALoginThatCameAfterTheStart(t *testing.T) {

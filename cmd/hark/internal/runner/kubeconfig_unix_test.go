@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd/api"
+
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -25,7 +27,7 @@ func TestShareConnection_writesNewCredentialsAsSoonAsThereIsRoom(t *testing.T) {
 		// process, so it is high enough for everything but this token.
 		const limit = 1 << 20
 		token := strings.Repeat("x", limit)
-		s.writeUserKubeconfig(ca, token)
+		s.writeUserKubeconfig(&api.Cluster{CertificateAuthorityData: ca}, token)
 		var usual syscall.Rlimit
 		rig.Must(t, syscall.Getrlimit(syscall.RLIMIT_FSIZE, &usual))
 		rig.Must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: limit, Max: usual.Max}))
