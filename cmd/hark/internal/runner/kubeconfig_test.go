@@ -134,10 +134,15 @@ func TestShareConnection_notesARotationWithinTheFileOfTheCA(t *testing.T) {
 		s.awaitPoll()
 
 		// Only the file ever lists both, and the kubeconfig does not change meanwhile.
+		before := must.Get(os.Stat(s.path))
 		rig.Must(t, os.WriteFile(file, slices.Concat(a, b), 0o600))
+		rig.Must(t, os.Chtimes(file, time.Now(), time.Now()))
 		s.awaitPoll()
-		rig.Must(t, os.Remove(file))
+		if after := must.Get(os.Stat(s.path)); !os.SameFile(before, after) {
+			t.Error("the program's kubeconfig was replaced, although it only names the file")
+		}
 
+		rig.Must(t, os.Remove(file))
 		s.logIn(b, "two")
 		s.expectToken("two")
 	})
