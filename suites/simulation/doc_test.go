@@ -54,7 +54,7 @@
 //     and no watch for others. Reads of others are errors.
 //   - A forbidden namespace does not stop the work in the others.
 //   - With a finalizer, each reconciled object gets its cleanup, whatever
-//     happens. No living object gets one, none stays terminating, and the
+//     happens. Only a deleted object gets one, none stays terminating, and the
 //     finalizers of others stay (finalizer_test.go). The cleanups of a
 //     namespace that has left wait for its return.
 //   - With Needed, only an object that has needed the finalizer gets it, and

@@ -384,8 +384,8 @@ func (h *history) checkFinalizer(r *reconcile) {
 		h.violations.add("call without the finalizer", "%v has %v", r, r.finalizers)
 	}
 
-	if now := h.newest(p.id); r.presence == cleanup && now.exists() && now.uid == p.uid {
-		h.violations.add("cleanup of a living object", "%v", r)
+	if r.presence == cleanup && !h.anyState(p, func(s state) bool { return s.deleted }) {
+		h.violations.add("cleanup of an object that nobody has deleted", "%v", r)
 	}
 }
 
