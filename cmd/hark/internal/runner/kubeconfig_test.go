@@ -131,6 +131,9 @@ func TestShareConnection_notesARotationWithinTheFileOfTheCA(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "ca.crt")
 		rig.Must(t, os.WriteFile(file, a, 0o600))
 		s.writeUserKubeconfig(&api.Cluster{CertificateAuthority: file}, "one")
+
+		// The first poll finds the name of the file, and the second looks at the file.
+		s.awaitPoll()
 		s.awaitPoll()
 
 		// Only the file ever lists both, and the kubeconfig does not change meanwhile.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -87,6 +88,32 @@ func TestShareConnection_refusesADirectoryOfAnotherUser(t *testing.T) {
 		rig.Must(t, s.runner.restoreKubeconfig())
 		s.expectToken("two")
 	})
+}
+
+// interruptingInfo calls interrupt whenever somebody asks it for the owner.
+type interruptingInfo struct {
+	fs.FileInfo
+	interrupt func()
+}
+
+func (i interruptingInfo) Sys() any {
+	i.interrupt()
+	return i.FileInfo.Sys()
+}
+
+func TestKeptFile_isRestoredAlthoughTMPDIRIsEmptiedAgainMeanwhile(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "config")
+	f := must.Get(keepFile(path, []byte("kept")))
+	defer f.close()
+
+	// The check of the owner comes between creating the directory and writing to it.
+	remove := func() { rig.Must(t, os.RemoveAll(dir)) }
+	f.firstDir = interruptingInfo{FileInfo: f.firstDir, interrupt: sync.OnceFunc(remove)}
+	remove()
+
+	rig.Must(t, f.restore())
+	rig.WantEqual(t, string(must.Get(os.ReadFile(path))), "kept")
 }
 
 // replaceDirectory puts a new directory and a new file in the place of hark's.
