@@ -97,6 +97,7 @@ func TestUse_refusesMistakes(t *testing.T) {
 					clientgo.Use(informers.NewSharedInformerFactory(w.Client, 0), api.Pods("other"), nil),
 					`"other", and the factory for ""`,
 				},
+				{clientgo.Use(w.Factory, api.Pods("other"), tweak), "NewSharedIndexInformer from the factory's InformerFor"},
 				{clientgo.Use(w.Factory, api.Pods("default"), nil), "pass the same function"},
 				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=c", "")), "pass the same function"},
 				{

@@ -117,6 +117,42 @@ func ExampleNewSharedIndexInformer() {
 	// Output: [default/web]
 }
 
+// A node agent narrows the pods of a factory that selects everything else. It must
+// not call Use for pods, because the factory would then keep that wider informer.
+func ExampleNewSharedIndexInformer_inAFactory() {
+	server, err := harktest.New(harktest.Options{})
+	if err != nil {
+		panic(err)
+	}
+	defer server.Close()
+	for _, node := range []string{"node-1", "node-2"} {
+		pod := metav1.ObjectMeta{Namespace: "default", Name: "on-" + node}
+		if err := server.Put(&corev1.Pod{ObjectMeta: pod, Spec: corev1.PodSpec{NodeName: node}}); err != nil {
+			panic(err)
+		}
+	}
+	client := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config()))
+	factory := informers.NewSharedInformerFactory(client, 0)
+
+	factory.InformerFor(&corev1.Pod{}, func(c kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
+		lw := clientgo.ListWatch(c.CoreV1().Pods(""), func(o *metav1.ListOptions) {
+			o.FieldSelector = "spec.nodeName=node-1"
+		})
+		indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
+		return clientgo.NewSharedIndexInformer(lw, &corev1.Pod{}, resync, indexers)
+	})
+	pods := factory.Core().V1().Pods().Informer()
+
+	defer factory.Shutdown()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	factory.Start(ctx.Done())
+	factory.WaitForCacheSync(ctx.Done())
+
+	fmt.Println(pods.GetStore().ListKeys())
+	// Output: [default/on-node-1]
+}
+
 // List replaces lister.Pods("default").List(selector).
 func ExampleList() {
 	// A controller gets its indexer from podInformer.Informer().GetIndexer().
