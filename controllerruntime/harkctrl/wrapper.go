@@ -52,7 +52,8 @@ type WrapOptions struct {
 	// return the error of that request. The content is kept while a reconciled
 	// object depends on it, and the cache's transform is not applied to it. If
 	// any other code reads, watches or indexes whole objects of the kind, all
-	// of them are cached as usual.
+	// of them are cached as usual. Only a new resourceVersion counts as a change,
+	// so a read can miss a new default value in a CRD.
 	OnDemand []client.Object
 }
 
