@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -543,15 +542,7 @@ func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
 // cutSecondWatch starts a controller with a finalizer and a selector, and then
 // cuts off its watch of the whole kind.
 func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func()) {
-	var isCut atomic.Bool
-	w = w.Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-		isOfWholeKind := r.Method == http.MethodGet && !strings.Contains(r.URL.RawQuery, "Selector")
-		if isCut.Load() && isOfWholeKind {
-			return nil, syscall.ECONNREFUSED
-		}
-		return next.RoundTrip(r)
-	})
-
+	isCut := refuseReads(&w, isOfWholeKind)
 	manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: rig.Quiet})
 	rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
 		LabelSelector: "!other",
