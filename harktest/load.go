@@ -3,13 +3,18 @@ package harktest
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"sync"
 
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
@@ -21,6 +26,10 @@ const yamlBuffer = 4096
 // YAML documents are separated by "---". Lists are split into their items. A
 // CustomResourceDefinition must come before its objects. Load returns the number
 // of stored objects, and stops at the first error.
+//
+// Like kubectl, Load reads UTF-8, and UTF-16 with a byte order mark. It refuses
+// an object with a field that the Go type of its kind lacks, because the field
+// would be lost. It does not check a custom resource against its schema.
 func (s *Server) Load(in io.Reader) (int, error) {
 	// The documents before a syntax error are still stored. Each is copied,
 	// because loadDocument modifies it, and under Check the cache shares it with
@@ -72,10 +81,19 @@ func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error
 // parseDocuments returns the non-empty JSON or YAML documents of in. After an
 // error, it returns those that came before it.
 func parseDocuments(in io.Reader) (documents []*unstructured.Unstructured, err error) {
-	decoder := yaml.NewYAMLOrJSONDecoder(in, yamlBuffer)
+	toUTF8 := transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator)
+	decoder := yaml.NewYAMLOrJSONDecoder(transform.NewReader(in, toUTF8), yamlBuffer)
 	for {
+		// The decoder would turn each number into a float64, which rounds large
+		// integers.
+		var raw json.RawMessage
+		err := decoder.Decode(&raw)
 		u := &unstructured.Unstructured{}
-		switch err := decoder.Decode(&u.Object); {
+		if err == nil && len(raw) > 0 {
+			err = utiljson.Unmarshal(raw, &u.Object)
+		}
+
+		switch {
 		case errors.Is(err, io.EOF):
 			return documents, nil
 		case err != nil:
@@ -94,12 +112,35 @@ func (s *Server) loadDocument(u *unstructured.Unstructured) (int, error) {
 		return s.loadItems(u, items)
 	}
 
+	if err := s.checkFields(u); err != nil {
+		return 0, err
+	}
+
 	// A document that was saved from a cluster has a version of that cluster.
 	u.SetResourceVersion("")
 	if err := s.preload(u); err != nil {
 		return 0, err
 	}
 	return 1, nil
+}
+
+// checkFields returns an error if u does not fit the Go type of its kind. Preload
+// would drop an unknown field, and truncate a number that is too large.
+func (s *Server) checkFields(u *unstructured.Unstructured) error {
+	t, err := s.resolveTargetUnprefixed(u)
+	if err != nil || t.Kind.IsUnstructured() {
+		return err
+	}
+
+	raw, err := u.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	_, unknownFields, err := s.service.Decoder().DecodeStrict(raw, t.Kind.GVK)
+	if err := cmp.Or(err, unknownFields); err != nil {
+		return fmt.Errorf("%s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
+	}
+	return nil
 }
 
 // loadItems stores the items of a list, which may be lists themselves, and

@@ -58,8 +58,8 @@ func (s *Server) Drop(objects ...Object) error {
 // the caller must not use them again.
 //
 // Preload stops with an error at the first object that exists already, has an
-// unknown kind, or has an invalid name. A Namespace that exists is replaced
-// instead.
+// unknown kind or an invalid name, or is a CustomResourceDefinition that cannot
+// be served. A Namespace that exists is replaced instead.
 func (s *Server) Preload(objects ...Object) error {
 	for _, obj := range objects {
 		if err := s.preload(obj); err != nil {

@@ -186,11 +186,11 @@ func CheckMeta(obj runtime.Object) error {
 	return json.Unmarshal(raw, &metav1.ObjectMeta{})
 }
 
-// DecodePatched reads the JSON of a patched object, which must be of kind gvk.
+// DecodeStrict reads the JSON of an object, which must be of kind gvk.
 // If err is nil, obj is usable, and unknownFields reports its unknown and
 // duplicate fields, if any. The caller decides whether these are an error, and
-// words the response as the API does for an invalid patch.
-func (d *Decoder) DecodePatched(
+// words it: unlike those of Decode, the errors are not the API's.
+func (d *Decoder) DecodeStrict(
 	body []byte, gvk schema.GroupVersionKind,
 ) (obj runtime.Object, unknownFields, err error) {
 	obj, actual, err := d.strict[MediaJSON].Decode(body, &gvk, nil)

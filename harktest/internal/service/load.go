@@ -84,6 +84,9 @@ func (s *Service) tryLoad(t Target, obj runtime.Object, mode ifExists) error {
 	if err := checkAddressable(m.GetName()); err != nil {
 		return err
 	}
+	if err := checkServable(t, obj); err != nil {
+		return err
+	}
 	m.SetNamespace(t.Namespace)
 	if err := s.ensureNamespace(t); err != nil {
 		return err
@@ -102,6 +105,19 @@ func checkAddressable(name string) error {
 		return fmt.Errorf("metadata.name: %q %s", name, strings.Join(problems, ", "))
 	}
 	return nil
+}
+
+// checkServable rejects a CRD whose kind would not be served as it says. It
+// accepts all other objects.
+func checkServable(t Target, obj runtime.Object) error {
+	if t.Kind.StorageName() != crdStorage {
+		return nil
+	}
+	d, err := readDefinition(obj)
+	if err != nil {
+		return err
+	}
+	return d.validateServable().ToAggregate()
 }
 
 // ensureNamespace creates the target's namespace if it is needed and missing.

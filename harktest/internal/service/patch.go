@@ -77,7 +77,7 @@ func (s *Service) patchObject(
 		return nil, err
 	}
 
-	obj, unknownFields, err := s.decoder.DecodePatched(after, gvk)
+	obj, unknownFields, err := s.decoder.DecodeStrict(after, gvk)
 	switch {
 	case err != nil && p.Type == types.StrategicMergePatchType:
 		return nil, invalidStrategicResultError(after, current, p, err)
