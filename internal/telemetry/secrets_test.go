@@ -40,7 +40,7 @@ func TestSecrets_withholdsAnErrorThatIsTooLongToSearch(t *testing.T) {
 		wiretest.Encode(t, wire.Protobuf, secret))
 
 	ordinary := strings.Repeat(`spec.name: Invalid value: "a\\b"; `, 400)
-	if got := secrets.Hide(errors.New(ordinary + "hunter22")).Error(); got != ordinary+redact.Mask {
+	if got := secrets.Hide(errors.New(ordinary + "hunter22")).Error(); got != ordinary+redact.TextMask {
 		t.Errorf("an error of %d bytes became %.100q", len(ordinary), got)
 	}
 

@@ -58,8 +58,8 @@ func withMetadata(value, field string, texts map[string]any) map[string]any {
 func TestSecret_doesLittleMoreWorkForACraftedSecret(t *testing.T) {
 	heaptest.SkipIfRace(t)
 	cost := func(value string, annotations map[string]any) int {
-		annotations["note"] = "some text"
 		secret := withMetadata(value, "annotations", annotations)
+		secret["metadata"].(map[string]any)["labels"] = map[string]any{"note": "some-text"}
 		return heaptest.Allocated(func() { redact.Secret(secret) })
 	}
 
@@ -144,49 +144,14 @@ func TestPair_showsThatAHiddenLabelHasChanged(t *testing.T) {
 	redact.Pair(older, newer)
 
 	got, _ := json.Marshal(diff.Compare(older, newer))
-	if want := `[{"path":"metadata.labels.env","old":"REDACTED","new":"REDACTED/CHANGED"}]`; string(got) != want {
+	if want := `[{"path":"metadata.labels.env","old":"(REDACTED)","new":"(REDACTED/CHANGED)"}]`; string(got) != want {
 		t.Errorf("the changes are %s; want %s", got, want)
 	}
 
-	// The object itself is printed after this call, with valid label values.
+	// The object itself is printed after this call, with the plain mask.
 	redact.Secret(newer)
-	if got := fmt.Sprint(newer["metadata"]); got != "map[labels:map[env:REDACTED team:REDACTED]]" {
+	if got := fmt.Sprint(newer["metadata"]); got != "map[labels:map[env:(REDACTED) team:(REDACTED)]]" {
 		t.Errorf("the metadata are %s", got)
 	}
 }
 
-func TestSecret_hidesOnlyTheLongestAnnotations(t *testing.T) {
-	annotations := map[string]any{
-		"a": strings.Repeat("a", 4090),
-		"b": "{" + strings.Repeat("b", 3000), // a document is hidden at no cost
-		"c": strings.Repeat("c", 3500),
-		"d": "checked by ops",
-	}
-	redact.Secret(withMetadata("hunter22", "annotations", annotations))
-
-	for name, isHidden := range map[string]bool{"a": true, "b": true, "c": false, "d": false} {
-		if (annotations[name] == redact.Mask) != isHidden {
-			t.Errorf("%s is %.20s; want hidden: %t", name, annotations[name], isHidden)
-		}
-	}
-}
-
-// An added annotation may use up the budget that another one had before.
-func TestPair_showsNoFalseChangeOfAnAnnotation(t *testing.T) {
-	for _, kept := range []int{10, 3_000, 4_096, 5_000, 8_192, 20_000} {
-		for _, added := range []int{10, 3_000, 4_090, 8_190, 20_000} {
-			text := strings.Repeat("k", kept)
-			older := withMetadata("hunter22", "annotations", map[string]any{"kept": text})
-			newer := withMetadata("hunter22", "annotations", map[string]any{
-				"added": strings.Repeat("a", added),
-				"kept":  text,
-			})
-			redact.Pair(older, newer)
-
-			changes := diff.Compare(older, newer)
-			if len(changes) != 1 || changes[0].Path != "metadata.annotations.added" {
-				t.Errorf("%d bytes beside %d: the changes are %.30v", added, kept, changes)
-			}
-		}
-	}
-}

@@ -12,11 +12,10 @@ import (
 // Marker redacts Secrets for the dashboard, so that a reader can see that a
 // value has changed without learning the value.
 //
-// It replaces each value by a mark: "REDACTED/" followed by seven characters of
-// a keyed hash. Like Mask, a mark is valid base64. The hash covers the object's
-// UID and the value's place in the object, so marks do not reveal that two
-// values are equal. Its key is random, so a reader cannot check a guess by
-// computing its mark.
+// It replaces each value by a mark such as "(REDACTED/3kQx0Zb)", which has seven
+// characters of a keyed hash. The hash covers the object's UID and the value's
+// place in the object, so marks do not reveal that two values are equal. Its key
+// is random, so a reader cannot check a guess by computing its mark.
 //
 // A Marker is safe for concurrent use.
 type Marker struct{ key [32]byte }
@@ -28,10 +27,10 @@ func NewMarker() *Marker {
 	return m
 }
 
-// Secret is like the function Secret, but replaces values and annotations by
-// marks. Labels still get Mask, because a mark is not a valid label value.
+// Secret is like the function Secret, but uses marks instead of Mask.
 func (m *Marker) Secret(secret map[string]any) {
-	maskSecret(secret, harmlessMetadata(secret), m.replacerFor(secret))
+	maskSecret(secret, harmlessLabels(secret), m.replacerFor(secret))
+	ensureRefusal(secret)
 }
 
 // replacerFor returns the replacer that marks the values of one object. It
@@ -42,9 +41,6 @@ func (m *Marker) replacerFor(object map[string]any) replacer {
 	uid := fmt.Sprint(metadata["uid"])
 
 	return func(field, name string, value any) any {
-		if field == "labels" {
-			return Mask
-		}
 		if text, ok := value.(string); ok && isMask(text) {
 			return text
 		}
@@ -60,7 +56,6 @@ func (m *Marker) markFor(uid, place string, value any) string {
 	_, _ = hash.Write(content)                           // never fails
 
 	// A mark is as long as MaskChanged, which is how isMask recognizes it.
-	const prefix = Mask + "/"
 	digest := base64.StdEncoding.EncodeToString(hash.Sum(nil))
-	return prefix + digest[:len(MaskChanged)-len(prefix)]
+	return maskPrefix + "/" + digest[:len("CHANGED")] + ")"
 }

@@ -1,7 +1,6 @@
 package redact
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"testing"
 )
@@ -38,9 +37,8 @@ func TestMarker_showsOnlyThatAFieldChanged(t *testing.T) {
 		t.Errorf("null became %v", first["none"])
 	}
 
-	if _, err := base64.StdEncoding.DecodeString(first["a"].(string)); err != nil ||
-		!isMask(first["a"].(string)) {
-		t.Errorf("mark %q: %v", first["a"], err)
+	if !isMask(first["a"].(string)) {
+		t.Errorf("the mark %q is not recognized", first["a"])
 	}
 
 	other := NewMarker()

@@ -12,16 +12,21 @@ import (
 )
 
 const (
-	// Mask replaces a value of a Secret. It is valid base64, so that the Secret
-	// can still be decoded.
-	Mask = "REDACTED"
+	// Mask replaces a value in a Secret. It is neither base64 nor a valid label,
+	// so the API server refuses a masked Secret instead of storing the mask.
+	Mask = maskPrefix + ")"
 	// MaskChanged replaces a value that differs from the one in the older version
-	// of the Secret: see Pair. It is valid base64 too.
-	MaskChanged = "REDACTED/CHANGED"
+	// of the Secret: see Pair.
+	MaskChanged = maskPrefix + "/CHANGED)"
+	// TextMask replaces a value within a text.
+	TextMask = "REDACTED"
 	// Withheld replaces a text that is too expensive to search, or whose
 	// Secrets cannot be decoded.
 	Withheld = "(text withheld: it could not be searched for the values of Secrets)"
 )
+
+// maskPrefix is how all replacements within a Secret begin.
+const maskPrefix = "(" + TextMask
 
 // valueFields are the fields in which a Secret holds its values.
 var valueFields = [...]string{"data", "stringData"}
@@ -30,29 +35,45 @@ var valueFields = [...]string{"data", "stringData"}
 // Mask, MaskChanged, or a mark that a Marker has made. A Secret may pass
 // through this package more than once.
 func isMask(value string) bool {
-	hasFormOfMark := strings.HasPrefix(value, Mask+"/") && len(value) == len(MaskChanged)
+	hasFormOfMark := strings.HasPrefix(value, maskPrefix+"/") && len(value) == len(MaskChanged)
 	return value == Mask || hasFormOfMark
 }
 
 // Applies reports whether a kind is the Secret of the core group.
 func Applies(group, kind string) bool { return group == "" && kind == "Secret" }
 
-// Secret replaces all values in the data and stringData of a Secret by Mask,
-// and keeps their keys. It also replaces the labels and annotations that may
-// contain a copy of a value, such as kubectl's last-applied-configuration, and
-// those that are too expensive to search.
+// Secret replaces all values in the data, stringData and annotations of a Secret
+// by Mask, and keeps their keys. It also replaces the labels that contain a copy
+// of a value, and those that are too expensive to search. If it has replaced
+// anything in a Secret from the API server, the server refuses the result.
 func Secret(secret map[string]any) {
-	maskSecret(secret, harmlessMetadata(secret), maskReplacer(nil))
+	maskSecret(secret, harmlessLabels(secret), maskReplacer(nil))
+	ensureRefusal(secret)
 }
 
-// Pair is like Secret for two versions of one Secret. Where a value, a label or
-// an annotation differs between them, the newer version gets MaskChanged instead
+// ensureRefusal adds an annotation with an invalid name to a masked Secret that
+// has annotations but no data. The API server accepts any text as the value of
+// an annotation, so it would otherwise store the masks.
+func ensureRefusal(secret map[string]any) {
+	data, _ := secret["data"].(map[string]any)
+	for _, value := range data {
+		if value != nil {
+			return
+		}
+	}
+	if annotations := metadataField(secret, "annotations"); len(annotations) > 0 {
+		annotations[Mask] = Mask
+	}
+}
+
+// Pair masks two versions of one Secret for a diff. Where a hidden value, label
+// or annotation differs between them, the newer version gets MaskChanged instead
 // of Mask. So a diff of the results still shows which of them have changed.
 func Pair(older, newer map[string]any) {
 	// Either version may contain a copy of the other's values. Searching them
-	// together also ensures that a text is hidden in both or in neither, so that
-	// no limit makes an unchanged annotation look changed.
-	harmless := harmlessMetadata(older, newer)
+	// together also ensures that a label is hidden in both or in neither, so that
+	// no limit makes an unchanged one look changed.
+	harmless := harmlessLabels(older, newer)
 
 	// Mask the newer version first, because that compares its values with those
 	// of the older version, which must still be intact.
@@ -93,16 +114,16 @@ func valueOf(object map[string]any, field, name string) (any, bool) {
 	return value, had
 }
 
-// maskSecret replaces the values of a Secret, and all labels and annotations that
-// are not known to be harmless. harmless comes from harmlessMetadata.
+// maskSecret replaces the values and annotations of a Secret, and all labels that
+// are not known to be harmless. harmless comes from harmlessLabels.
 func maskSecret(secret map[string]any, harmless map[string]bool, replace replacer) {
 	maskValues(secret, replace)
 
+	// Tools and people copy values into annotations, where they outlast a
+	// rotation. No search can find a value that the Secret has ceased to hold.
 	annotations := metadataField(secret, "annotations")
 	for name, value := range annotations {
-		text, ok := searchableAnnotation(name, value)
-		isHarmless := ok && harmless[text]
-		if value != nil && !isHarmless {
+		if value != nil {
 			annotations[name] = replace("annotations", name, value)
 		}
 	}
@@ -151,11 +172,6 @@ func encodedAndDecodedValues(secret map[string]any) []string {
 		values, _ := secret[field].(map[string]any)
 		for _, value := range values {
 			written, _ := value.(string)
-			if isMask(written) {
-				// A mask is valid base64, and keep would not recognize it once
-				// decoded.
-				continue
-			}
 			keep(written)
 			if decoded, err := base64.StdEncoding.DecodeString(written); err == nil {
 				keep(string(decoded))

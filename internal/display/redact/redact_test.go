@@ -26,7 +26,7 @@ func secret(password string) map[string]any {
 				lastApply:      `{"data":{"password":"` + password + `"}}`,
 				"tool/applied": "H4sIAAAAAAAA/",
 				"note":         "the password is " + plain,
-				"harmless":     "checked by ops",
+				"other":        "checked by ops",
 			},
 		},
 		"data":       map[string]any{"password": password, "user": "cm9vdA=="},
@@ -44,7 +44,7 @@ func TestSecret_hidesEveryValueAndEveryCopy(t *testing.T) {
 		"metadata": map[string]any{
 			"name": "s",
 			"annotations": map[string]any{
-				lastApply: Mask, "tool/applied": Mask, "note": Mask, "harmless": "checked by ops",
+				lastApply: Mask, "tool/applied": Mask, "note": Mask, "other": Mask,
 			},
 		},
 		"data":       map[string]any{"password": Mask, "user": Mask},
@@ -101,14 +101,6 @@ func TestText_hidesTheValuesOfASecret(t *testing.T) {
 	got := Text("login as admin with "+plain+" or "+encoded+" failed", secret(encoded))
 	if strings.Contains(got, plain) || strings.Contains(got, encoded) || !strings.Contains(got, "failed") {
 		t.Errorf("%q", got)
-	}
-}
-
-func TestMasks_decodeAsValuesOfASecret(t *testing.T) {
-	for _, mask := range []string{Mask, MaskChanged} {
-		if _, err := base64.StdEncoding.DecodeString(mask); err != nil {
-			t.Errorf("%s: %v", mask, err)
-		}
 	}
 }
 

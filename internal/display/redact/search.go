@@ -35,7 +35,7 @@ const (
 // expensive to search.
 func (p *patterns) mayOccurIn(text string) bool { return p.maskMatches(text) != text }
 
-// maskMatches returns text with the matches replaced by Mask. If the search
+// maskMatches returns text with the matches replaced by TextMask. If the search
 // exceeds its budget or lacks some patterns, it may miss a match, so the whole
 // text is replaced by Withheld.
 func (p *patterns) maskMatches(text string) string {
@@ -64,14 +64,14 @@ func (p *patterns) maskMatches(text string) string {
 	return maskHidden(text, search.hidden)
 }
 
-// maskHidden returns text with one Mask for each run of hidden bytes.
+// maskHidden returns text with one TextMask for each run of hidden bytes.
 func maskHidden(text string, hidden []bool) string {
 	var out strings.Builder
 	for i := range len(text) {
 		if !hidden[i] {
 			out.WriteByte(text[i])
 		} else if i == 0 || !hidden[i-1] {
-			out.WriteString(Mask)
+			out.WriteString(TextMask)
 		}
 	}
 	return out.String()

@@ -8,7 +8,7 @@ import (
 	"sync"
 )
 
-// Text returns text with the values of the secrets replaced by Mask. Each
+// Text returns text with the values of the secrets replaced by TextMask. Each
 // secret is a Secret as decoded JSON. If the secrets are too large or have too
 // many parts, or the text is too expensive to search, the whole text is replaced
 // by Withheld.

@@ -476,7 +476,7 @@ func TestInspect_showsWhatADroppedUpdateChangedAndWhoWroteIt(t *testing.T) {
 	patch("alice", `{"metadata":{"labels":{"tier":"gold"}}}`)
 	patch("rotator", `{"data":{"password":"bmV3LXBhc3N3b3Jk"}}`)
 	waitInspect(t, regexp.MustCompile(`DROPPED BY FILTER +2 changes, .*\n`+
-		`NO RUN FOR +\S+ Secret login modified \(rotator\) data.password: "REDACTED" → "REDACTED/CHANGED"\n`+
+		`NO RUN FOR +\S+ Secret login modified \(rotator\) data.password: "\(REDACTED\)" → "\(REDACTED/CHANGED\)"\n`+
 		`NO RUN FOR +\S+ Secret login modified \(alice\) metadata.labels.*gold.*\n\n`), addr, "login")
 	waitInspect(t, regexp.MustCompile(`未触发运行 .*\(alice\)`), addr, "login", "--lang", "zh")
 

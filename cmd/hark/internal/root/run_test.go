@@ -271,7 +271,7 @@ func TestDryRun_showsCausesAndHidesSecrets(t *testing.T) {
 		" 'a b' s because of ADDED (initial)\n")
 
 	c.do(c.Change(t.Context(), secret, func() { secret.Data["password"] = []byte("swordfish99") }))
-	hark.prints(`    ~ data.password: "REDACTED" → "REDACTED/CHANGED"` + "\n")
+	hark.prints(`    ~ data.password: "(REDACTED)" → "(REDACTED/CHANGED)"` + "\n")
 
 	hark.interrupt()
 	if strings.Contains(hark.out.String(), "done with") {

@@ -69,8 +69,8 @@ TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL], as in "pods:l=app=web secrets/tls:n=infr
 TYPE is written as for kubectl: pods, po, deploy, deployments.v1.apps. An unknown type
 is an error. With --wait, or if TYPE contains its group (widgets.example.com), hark
 waits for the type. It also waits for a NAME that does not exist, and for permissions.
-With --no-wait these are errors. Values of Secrets are redacted. Objects have no
-managedFields, unless --show-managed-fields is given.`,
+With --no-wait these are errors. The values and annotations of Secrets are redacted.
+Objects have no managedFields, unless --show-managed-fields is given.`,
 		`实时显示对象发生的变化。
 
 已有的对象先以 Added 列出，加 --watch-only 则不列出。连接断开后会一直重连，并补上
@@ -94,7 +94,7 @@ TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL]，例如 "pods:l=app=web secrets/tls:n=in
 类型的写法与 kubectl 相同：pods、po、deploy、deployments.v1.apps。API server
 上没有的类型会报错；但写全组名（widgets.example.com）或加上 --wait 时，会一直等到它出现。
 NAME 还不存在或没有权限时也会等待；在脚本中可用 --no-wait，让这些情况立即报错。
-Secret 的值一律隐去；对象中不含 managedFields，除非加上 --show-managed-fields。`)
+Secret 的值和注解一律隐去；对象中不含 managedFields，除非加上 --show-managed-fields。`)
 
 	WatchExamples = message(`# Pods of the current namespace
 {command} watch pods

@@ -79,5 +79,5 @@ var urlLogin = regexp.MustCompile(`(://[^\s/:]*:)[^\s/]+@`)
 
 // redactURLPasswords is for a message that is too useful to be left out.
 func redactURLPasswords(message string) string {
-	return urlLogin.ReplaceAllString(message, "${1}"+redact.Mask+"@")
+	return urlLogin.ReplaceAllString(message, "${1}"+redact.TextMask+"@")
 }
