@@ -53,6 +53,10 @@ var (
 		"{addr} 上没有仪表盘：{reason}")
 	NotADashboard = message("{addr} is not a dashboard of Hark", "{addr} 不是 Hark 的仪表盘")
 
+	DashAnswerTooLarge = message(
+		"the answer of {addr} exceeds the limit of {limit} MiB",
+		"{addr} 的响应超过了 {limit} MiB 的上限")
+
 	TryPrintedDashAddr = message(
 		"the address that hark prints with --dash HOST:PORT, or the one where your own program serves its dash.Dashboard",
 		"使用 hark 加 --dash HOST:PORT 时打印出的地址，或你自己的程序提供 dash.Dashboard 的地址")

@@ -106,6 +106,11 @@ func isHTTP(u *url.URL) bool {
 	return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
+// maxAnswerMiB limits the body of a response, after decompression. The largest
+// document of a dashboard is a page of 500 keys with their errors and diffs,
+// which takes less than half of that.
+const maxAnswerMiB = 32
+
 // fetchJSON requests a path below r.base, and decodes the response into
 // document. It also returns the raw JSON, for -o json. If the dashboard answers
 // with an error, the result is a failure with the dashboard's own text.
@@ -129,7 +134,13 @@ func (r *dashReader) fetchJSON(
 	// A dashboard reports even its errors as JSON, so any other response is
 	// taken to come from a different kind of server.
 	var raw json.RawMessage
-	if json.NewDecoder(response.Body).Decode(&raw) != nil {
+	err = json.NewDecoder(http.MaxBytesReader(nil, response.Body, maxAnswerMiB<<20)).Decode(&raw)
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
+		problem := r.env.Say(text.DashAnswerTooLarge,
+			"addr", r.base.Host, "limit", fmt.Sprint(maxAnswerMiB))
+		return nil, cmdutil.NewFailure(problem, r.env.Say(text.TryPrintedDashAddr), nil)
+	}
+	if err != nil {
 		return nil, r.noDashboardError()
 	}
 	if response.StatusCode != http.StatusOK {
