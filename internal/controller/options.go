@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"time"
 
 	"github.com/gocampus/hark/internal/election"
@@ -31,6 +32,11 @@ type Options struct {
 	// AfterEnd is called after OnEnd. The term does not wait for it, so a blocked
 	// log cannot delay the release of a Lease.
 	AfterEnd func(*Reconcile)
+
+	// OnTermCloses is called twice at a clean stop or hand-over: before and after
+	// the term has waited for its running reconciles. It may call Term.Finish. The
+	// context ends after DrainTimeout, or when the Lease is lost. It may be nil.
+	OnTermCloses func(context.Context, *Term)
 
 	// OnDrain is called when a shutdown begins to wait for the reconciles of these
 	// keys, with DrainTimeout. It may be nil.

@@ -138,10 +138,10 @@ func (c *Controller) pinNamespace(primary *Source, k Key) (unpin func(), ok bool
 	return unpin, true
 }
 
-// WithNamespace calls f with the namespace of a key pinned in the stores, so
+// withNamespace calls f with the namespace of a key pinned in the stores, so
 // that f can trust the absence of an object. If the stores lack the namespace,
 // it returns false without calling f.
-func (c *Controller) WithNamespace(k Key, f func()) bool {
+func (c *Controller) withNamespace(k Key, f func()) bool {
 	unpin, ok := c.pinNamespace(c.primarySourceOf(k), k)
 	if ok {
 		defer unpin()
@@ -151,7 +151,7 @@ func (c *Controller) WithNamespace(k Key, f func()) bool {
 }
 
 // HasNamespace reports whether the stores have the namespace of a key now.
-func (c *Controller) HasNamespace(k Key) bool { return c.WithNamespace(k, func() {}) }
+func (c *Controller) HasNamespace(k Key) bool { return c.withNamespace(k, func() {}) }
 
 // serialOf returns 0 while a part is not open, and a different number each time
 // that it opens. By comparing these numbers, handlePartChanges notices even a
@@ -274,7 +274,7 @@ func (c *Controller) openParts(ctx context.Context, opened []Part) {
 	// part was closed, and those to which other sources map.
 	for _, p := range opened {
 		for _, k := range keysIn(c, &c.dropped, p) {
-			c.WithNamespace(k, func() { c.enqueueIfGone(k) })
+			c.withNamespace(k, func() { c.enqueueIfGone(k) })
 		}
 		for _, s := range c.allSources() {
 			if s.isRemapped() {
@@ -323,7 +323,7 @@ func (c *Controller) handleDroppedObject(k Key) {
 	c.mu.Unlock()
 
 	// The handler may be so far behind that the part has already opened.
-	c.WithNamespace(k, func() { c.enqueueIfGone(k) })
+	c.withNamespace(k, func() { c.enqueueIfGone(k) })
 }
 
 // enqueueIfGone takes a key from Controller.dropped, and queues it if its object

@@ -35,15 +35,7 @@ func (r *termRecorder) TermBegins(ctx context.Context, _ *controller.Term) {
 	}
 }
 
-func (r *termRecorder) TermCloses(context.Context, *controller.Term) {}
-
-func (r *termRecorder) TermEnded(term *controller.Term) {
-	if term.Closed() {
-		r.Add("closed")
-	} else {
-		r.Add("lost")
-	}
-}
+func (r *termRecorder) TermEnded(*controller.Term) { r.Add("ended") }
 
 // wantStandby checks that a controller refuses work. If it accepted a key, the
 // caller would count on a reconcile that does not come.
@@ -95,7 +87,7 @@ func TestTerm_beginsAnewIfItsLeaseWasLostWhileAListenerPrepared(t *testing.T) {
 		m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{listener: terms})
 
 		m.acquire().lose()
-		terms.Want(t, "cancelled, lost")
+		terms.Want(t, "cancelled, ended")
 		m.seen.Want(t, "")
 
 		m.renewLate()
@@ -120,11 +112,11 @@ func TestTerm_beginsAnewUnlessItsLeaseWasMerelyRenewedLate(t *testing.T) {
 		m.seen.Want(t, "")
 
 		lease := m.acquire()
-		rig.WantEqual(t, terms.All(), []string{"lost", "begun"})
+		rig.WantEqual(t, terms.All(), []string{"ended", "begun"})
 		m.seen.Want(t, "a present")
 
 		lease.handOver()
-		terms.WantLast(t, "closed")
+		terms.WantLast(t, "ended")
 	})
 }
 
@@ -312,37 +304,6 @@ func TestTerm_endsDespiteAStuckReconcileWithoutLeaderElection(t *testing.T) {
 		rig.Settle(time.Second)
 
 		rig.WantError(t, stop(), "1 stuck and still running")
-	})
-}
-
-// The object is gone, so the next leader could not know that it needs a cleanup.
-func TestTerm_finishesTheCleanupOfAVanishedObjectBeforeAHandOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rigWithConfigMaps(t, "a")
-		var cleanups rig.Lines
-		m := startMember(t, w, memberOptions{options: hark.Options[corev1.ConfigMap]{
-			Finalizer: hark.Finalizer[corev1.ConfigMap]{
-				Name: rig.Finalizer,
-				Cleanup: func(
-					_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
-				) (hark.Result, error) {
-					cleanups.Add(k.Name)
-					return hark.Result{RequeueAfter: time.Hour}, nil
-				},
-			},
-		}})
-		lease := m.acquire()
-
-		// Somebody removes the finalizer by force while the cleanup is unfinished.
-		object := rig.ConfigMap("a")
-		rig.Must(t, w.Delete(t.Context(), object))
-		rig.Must(t, w.Change(t.Context(), object, func() { object.Finalizers = nil }))
-		rig.Settle(time.Second)
-		cleanups.Clear()
-
-		lease.handOver()
-		cleanups.Want(t, "a")
-		lease.wantInUse(t, false)
 	})
 }
 

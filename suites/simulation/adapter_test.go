@@ -356,8 +356,6 @@ func isKindMissing(err error) bool { return errors.Is(err, hark.ErrKindMissing) 
 
 func isOutsideSelection(err error) bool { return errors.Is(err, hark.ErrOutsideSelection) }
 
-func isUnfinished(err error) bool { return errors.Is(err, hark.ErrUnfinished) }
-
 // isFetchError reports whether a request of a read on demand has failed.
 func isFetchError(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "fetch on demand")

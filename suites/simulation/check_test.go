@@ -343,36 +343,12 @@ func (r *replica) checkExhausted(i id, err error) {
 func (r *replica) checkStop(err error) {
 	stop := r.stopping
 	took := stop.to - stop.from
-	closingSince := stop.from
-
-	// A hand-over of shards to a new replica may have used up the time to drain.
-	if r.Shards > 1 && r.happened(stop.from-r.DrainTimeout-startTime, stop.from, joined) {
-		closingSince -= r.DrainTimeout
-	}
-
 	switch {
-	case len(r.givenUp) > 0 && !isUnfinished(err):
-		r.violations.add("wrong result of Run",
-			"%s returned %v; it gave up cleanups at %v", r.name, err, r.givenUp)
 	case r.happened(stop.from-recoveryTime, stop.to, watchFault, linkFault):
 	case took > r.DrainTimeout+startTime:
 		r.violations.add("slow stop", "%s took %v", r.name, took)
 	case took >= r.DrainTimeout, err == nil:
-	case len(r.givenUp) == 0:
+	default:
 		r.violations.add("wrong result of Run", "%s returned %v after %v", r.name, err, took)
-	// A stop waits only for a few retries, so it may give up a failing cleanup.
-	case slices.Max(r.givenUp) >= stop.from && !r.cleanupFailedSince(closingSince):
-		r.violations.add("stop gave up early", "%s returned %v after %v", r.name, err, took)
 	}
-}
-
-// cleanupFailedSince reports whether a cleanup of the replica has failed, at a time or later.
-func (r *replica) cleanupFailedSince(from time.Duration) bool {
-	for _, call := range slices.Concat(slices.Collect(maps.Values(r.reconciles))...) {
-		own := call.replica == r.name && call.presence == cleanup
-		if own && !call.handled() && call.at >= from {
-			return true
-		}
-	}
-	return false
 }

@@ -53,10 +53,10 @@
 //   - At rest, a process has exactly the objects of its namespaces and shards,
 //     and no watch for others. Reads of others are errors.
 //   - A forbidden namespace does not stop the work in the others.
-//   - With a finalizer, each reconciled object gets its cleanup, whatever
-//     happens. Only a deleted object gets one, none stays terminating, and the
-//     finalizers of others stay (finalizer_test.go). The cleanups of a
-//     namespace that has left wait for its return.
+//   - With a finalizer, each object that keeps it gets its cleanup, whatever
+//     happens. None stays terminating, and the finalizers of others stay
+//     (finalizer_test.go). The cleanups of a namespace that has left wait for its
+//     return.
 //   - With Needed, only an object that has needed the finalizer gets it, and
 //     keeps it. With SelectedOnly, nothing is watched or cleaned up outside of
 //     the selector.
@@ -64,9 +64,8 @@
 //     its controller.
 //   - With EveryReplica, a controller sees all changes in each process, whoever
 //     has the Leases.
-//   - An object that vanishes despite its finalizer gets its cleanup from the
-//     term that has reconciled it. A clean stop runs it too, or reports it in
-//     the log and with ErrUnfinished.
+//   - A cleanup begins only for an object that is terminating with the finalizer.
+//     Administrators remove finalizers, and that cancels it.
 //   - When a controller stops, the others keep getting their events. It leaves
 //     no handler, index or watch behind.
 //   - Work goes on while one replica is healthy.

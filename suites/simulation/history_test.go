@@ -296,7 +296,7 @@ func (h *history) store(s state, finalizers ...string) harktest.Object {
 	switch {
 	case s.deleted:
 		verb = "delete"
-		h.noteExposure(s)
+		h.noteDeletion(s)
 		err = h.server.Delete(ctx, object)
 	case !h.newest(s.id).exists():
 		verb = "create"

@@ -2,7 +2,6 @@ package finalizer_test
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -37,28 +36,8 @@ func (f *finalized) cleanUpInSteps() {
 	}
 }
 
-// forEachDeletion runs a test for both ways to a cleanup: the finalizer keeps the
-// object, or the object has vanished.
-func forEachDeletion(t *testing.T, test func(t *testing.T, f *finalized, remove func())) {
-	t.Run("terminating", func(t *testing.T) {
-		testFinalizer(t, func(t *testing.T, f *finalized) { test(t, f, f.delete) })
-	})
-	t.Run("vanished", func(t *testing.T) {
-		testFinalizer(t, func(t *testing.T, f *finalized) { test(t, f, f.vanish) })
-	})
-}
-
-// vanish deletes the object despite its finalizer. It holds the events back
-// meanwhile, or the controller might add the finalizer again first.
-func (f *finalized) vanish() {
-	lift := f.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", EventDelay: time.Minute})
-	defer lift()
-	f.setFinalizers()
-	f.delete()
-}
-
 func TestCleanup_isRepeatedIfItReturnsNilAfterItsTimeout(t *testing.T) {
-	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
 		var log rig.Starts
 		f.logger = log.Logger()
 		f.options.Timeout = 45 * time.Second
@@ -66,7 +45,7 @@ func TestCleanup_isRepeatedIfItReturnsNilAfterItsTimeout(t *testing.T) {
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
 
-		remove()
+		f.delete()
 		f.want("complete, cut short", "gone")
 		if hints := log.Logged("work in shorter steps"); len(hints) != 1 {
 			t.Errorf("the log has the hints %q; want one", hints)
@@ -75,13 +54,13 @@ func TestCleanup_isRepeatedIfItReturnsNilAfterItsTimeout(t *testing.T) {
 }
 
 func TestCleanup_isRepeatedIfItReturnsNilAfterTheLeaseWasLost(t *testing.T) {
-	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.options.Queue.MaxTries = 1 // the interruption must not count as a try
 		f.cleanUpInSteps()
 		rig.Start(t, hark.New(rig.ElectedManager(t, f.Rig, informer.Namespaces{}), f.options))
 		f.want("reconcile true", rig.Finalizer)
 
-		remove()
+		f.delete()
 		lift := f.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
 		rig.Settle(15 * time.Second)
 		f.calls.Want(t, "cut short")
@@ -91,24 +70,9 @@ func TestCleanup_isRepeatedIfItReturnsNilAfterTheLeaseWasLost(t *testing.T) {
 	})
 }
 
-func TestCleanup_ofAVanishedObjectIsReportedIfAStopCutsItShort(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.cleanUpInSteps()
-		stop := f.start()
-		f.want("reconcile true", rig.Finalizer)
-
-		f.vanish()
-		rig.Settle(1500 * time.Millisecond)
-		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
-			t.Errorf("Run = %v; want %v", err, hark.ErrUnfinished)
-		}
-		f.calls.Want(t, "cut short")
-	})
-}
-
 // time.Until is negative for a time that has just passed.
 func TestCleanup_failsWithANegativeRequeueAfter(t *testing.T) {
-	forEachDeletion(t, func(t *testing.T, f *finalized, remove func()) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
 		var log rig.Starts
 		f.logger = log.Logger()
 		var isDone atomic.Bool
@@ -122,7 +86,7 @@ func TestCleanup_failsWithANegativeRequeueAfter(t *testing.T) {
 		f.want("reconcile true", rig.Finalizer)
 
 		// The default backoff allows about a dozen tries in this time.
-		remove()
+		f.delete()
 		rig.Settle(30 * time.Second)
 		calls, hints := len(f.calls.All()), len(log.Logged("negative RequeueAfter"))
 		if calls < 10 || calls > 20 || hints != calls {

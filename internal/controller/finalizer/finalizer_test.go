@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -331,81 +330,6 @@ func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
 	})
 }
 
-// The server reads the object for a deletion before the controller adds its
-// finalizer, and then removes it despite that finalizer.
-func TestFinalizer_cleansUpAnObjectThatADeletionHasOverlooked(t *testing.T) {
-	for _, selector := range []string{"", "on"} {
-		testFinalizer(t, func(t *testing.T, f *finalized) {
-			var calls atomic.Int32
-			f.cleanup = func() (hark.Result, error) {
-				if calls.Add(1) < 3 {
-					return hark.Result{}, errors.New("no")
-				}
-				return hark.Result{}, nil
-			}
-			f.options.LabelSelector = selector
-
-			f.Inject(harktest.Fault{Verb: "delete", RemovalDelay: time.Minute})
-			api := kubernetes.NewForConfigOrDie(f.Config())
-			go func() {
-				_ = api.CoreV1().ConfigMaps("default").Delete(t.Context(), "a", metav1.DeleteOptions{})
-			}()
-			rig.Settle(time.Second)
-
-			stop := f.start()
-			f.want("a deleted, a deleted, a deleted, reconcile true", "gone")
-			rig.Must(t, stop())
-		})
-	}
-}
-
-func TestFinalizer_cleansUpAtAStopAfterItWasRemovedByHand(t *testing.T) {
-	for _, second := range []error{nil, hark.Permanent(errors.New("no"))} {
-		testFinalizer(t, func(t *testing.T, f *finalized) {
-			f.cleanup = func() (hark.Result, error) { return hark.Result{}, errors.New("no") }
-			f.options.Queue.Backoff.Base = time.Hour
-			f.options.LabelSelector = ""
-
-			stop := f.start()
-			f.want("reconcile true", rig.Finalizer)
-
-			f.delete()
-			f.want("a deleted", rig.Finalizer)
-
-			f.setFinalizers()
-			f.want("a deleted", "gone")
-
-			f.cleanup = func() (hark.Result, error) { return hark.Result{}, second }
-			if err := stop(); errors.Is(err, hark.ErrUnfinished) != (second != nil) {
-				t.Errorf("Run = %v after a cleanup with %v", err, second)
-			}
-		})
-	}
-}
-
-func TestFinalizer_letsANewObjectWaitForAMinuteAtMost(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
-		f.options.LabelSelector = ""
-		stop := f.start()
-		f.want("reconcile true", rig.Finalizer)
-
-		rig.Must(t, f.Drop(rig.ConfigMap("a")))
-		rig.Settle(time.Second)
-		rig.Must(t, f.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Settle(time.Second)
-		f.calls.Want(t, "a deleted, a deleted")
-
-		// After maxSuccessorWait the cleanup is abandoned, and the new object is
-		// reconciled.
-		f.want("a deleted, reconcile true", rig.Finalizer)
-
-		if err := stop(); !errors.Is(err, hark.ErrUnfinished) {
-			t.Errorf("Run = %v; want ErrUnfinished", err)
-		}
-	})
-}
-
 func TestFinalizer_takesOverFormerNames(t *testing.T) {
 	const former, current = "widget.example.com", "widgets"
 	synctest.Test(t, func(t *testing.T) {
@@ -445,65 +369,12 @@ func TestFinalizer_takesOverFormerNames(t *testing.T) {
 	})
 }
 
-func TestFinalizer_forgetsAnUnselectedObjectThatWasReleased(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.start()
-		f.want("reconcile true", rig.Finalizer)
-
-		f.label("no")
-		f.want("", rig.Finalizer)
-
-		f.setFinalizers()
-		f.want("", "")
-
-		f.delete()
-		f.want("", "gone")
-	})
-}
-
 func TestFinalizer_retriesAConflictThatNoChangeExplains(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.Inject(harktest.Fault{Verb: "patch", Code: 409, Times: 2})
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
 	})
-}
-
-func TestFinalizer_doesNotDelayAStopForALongRequeueAfter(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
-		f.options.LabelSelector = ""
-		stop := f.start()
-		f.want("reconcile true", rig.Finalizer)
-
-		rig.Must(t, f.Drop(rig.ConfigMap("a")))
-		f.want("a deleted", "gone")
-
-		began := time.Now()
-		if err := stop(); !errors.Is(err, hark.ErrUnfinished) || time.Since(began) > time.Second {
-			t.Errorf("Run = %v after %v; want ErrUnfinished at once", err, time.Since(began))
-		}
-		f.calls.Want(t, "a deleted")
-	})
-}
-
-// The watch of the whole kind may show the loss of the finalizer when the object has already left the cache.
-func TestFinalizer_cleansUpASelectedObjectThatWasReleased(t *testing.T) {
-	for late := range 8 { // the two watches begin in any order
-		testFinalizer(t, func(t *testing.T, f *finalized) {
-			f.start()
-			f.want("reconcile true", rig.Finalizer)
-
-			f.Inject(harktest.Fault{Verb: "watch", Skip: late % 2, Times: 1, Delay: 10 * time.Second})
-			f.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
-			f.CloseWatches()
-			rig.Settle(5 * time.Second)
-
-			f.setFinalizers()
-			f.delete()
-			f.want("a deleted", "gone")
-		})
-	}
 }
 
 func TestFinalizer_isRemovedWhenTheKindIsServedAgain(t *testing.T) {
@@ -562,30 +433,6 @@ func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func(
 	isCut.Store(true)
 	w.CloseWatches()
 	return func() { isCut.Store(false) }
-}
-
-// The cache of the whole kind knows the object only from the response to a
-// patch, so its watch never reports the deletion.
-func TestFinalizer_cleansUpAVanishedObjectThatTheSecondWatchNeverHad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		var cleanups rig.Lines
-		restore := cutSecondWatch(t, w, &cleanups)
-
-		m := rig.ConfigMap("a")
-		rig.Must(t, w.Create(t.Context(), m))
-		rig.Settle(time.Minute)
-
-		rig.Must(t, w.Drop(m))
-		rig.Settle(time.Minute)
-
-		// Compacting past a later write forces the second watch to list again.
-		rig.Must(t, w.Create(t.Context(), rig.Secret("default", "later", "")))
-		w.Compact()
-		restore()
-		rig.Settle(time.Minute)
-		cleanups.Want(t, "a")
-	})
 }
 
 func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T) {

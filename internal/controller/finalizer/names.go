@@ -54,6 +54,10 @@ func (f *Finalizer) IsOn(o *wire.Object) bool {
 	return slices.ContainsFunc(names, f.isOwnName)
 }
 
+// Holds reports whether an object is terminating with the finalizer. Only such an
+// object gets a cleanup. o may be nil.
+func (f *Finalizer) Holds(o *wire.Object) bool { return o != nil && o.Deleting() && f.IsOn(o) }
+
 // IsCurrent reports whether an object has the finalizer under its name, and
 // under no former one.
 func (f *Finalizer) IsCurrent(o *wire.Object) bool {

@@ -118,13 +118,13 @@ func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T)
 	})
 }
 
-func TestSelectedOnly_cleansUpAnObjectThatHasVanished(t *testing.T) {
+func TestSelectedOnly_onlyWarnsOfAnObjectThatHasVanished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var seen rig.Lines
 		startNodeAgent(t, w, "here", &seen)
 		rig.Must(t, w.Drop(createPodOn(t, w, "here", "a")))
 		rig.Settle(time.Minute)
-		seen.Want(t, "here cleans a, here reconciles a")
+		seen.Want(t, "here reconciles a, object gets no cleanup in this process key=default/a hint=if its resources were meant to be removed, check that they are gone")
 	})
 }

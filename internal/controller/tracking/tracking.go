@@ -31,7 +31,6 @@ func NewTracker(c *controller.Controller) *reads.Tracker {
 type listener struct{ tracker *reads.Tracker }
 
 func (l listener) TermBegins(context.Context, *controller.Term) {}
-func (l listener) TermCloses(context.Context, *controller.Term) {}
 func (l listener) TermEnded(term *controller.Term)              { l.tracker.ForgetAll(term.Has) }
 
 func (l listener) PartOpened(controller.Part) {}

@@ -131,17 +131,6 @@ func TestSummary_countsAnUnselectedObjectWhoseCleanupCannotBeginOnce(t *testing.
 	})
 }
 
-func TestSummary_countsAnObjectThatGoesDespiteItsFinalizerOnce(t *testing.T) {
-	for _, fails := range [][]watch.EventType{nil, {watch.EventDeleted}} {
-		synctest.Test(t, func(t *testing.T) {
-			f := beginFinalized(t, settings{}, failsFor(fails...), "a")
-			f.do(f.server.Drop(selectedMap("a")))
-			time.Sleep(time.Minute)
-			expectCounts(t, f.end(), 1-len(fails), len(fails))
-		})
-	}
-}
-
 func TestSummary_keepsTheResultOfAnObjectThatLosesItsFinalizerWhileUnselected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginFinalized(t, settings{}, nil, "a")

@@ -238,27 +238,6 @@ func TestRelated_isNotStaleIfOnlyListsAreAllowed(t *testing.T) {
 	})
 }
 
-func TestFinalizer_keepsTheCleanupOfAVanishedObjectThatWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, follow := newRelating(t, settings{Relations: []Relation{Namespace}, Finalizer: "example.com/f"})
-		f.do(f.server.Create(t.Context(), selectedMap("a")))
-		follow()
-		time.Sleep(time.Second)
-
-		lift := f.forbid("secrets")
-		f.change("a", func(m *corev1.ConfigMap) { m.Labels["other"] = "" })
-		f.do(f.server.Drop(selectedMap("a")))
-		f.do(f.server.Create(t.Context(), selectedMap("a")))
-		time.Sleep(10 * time.Minute)
-
-		lift()
-		time.Sleep(2 * time.Minute)
-		if got := f.types(); got != "ADDED DELETED ADDED" || len(f.left) != 0 {
-			t.Errorf("runs: %s; given up: %v", got, f.left)
-		}
-	})
-}
-
 func TestRelated_fanOutDoesNotDelayANewObject(t *testing.T) {
 	for author, manager := range map[Author]string{Foreign: "other", Own: "hark-run"} {
 		fields := nowBy(manager)

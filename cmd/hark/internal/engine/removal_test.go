@@ -1,0 +1,113 @@
+package engine
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/watch"
+)
+
+// Whoever removes the finalizer wants no cleanup. So the object gets a warning, but
+// does not count as a failure.
+
+const otherFinalizer = "example.com/other"
+
+func keepOtherFinalizer(m *corev1.ConfigMap) { m.Finalizers = []string{otherFinalizer} }
+func addOtherFinalizer(m *corev1.ConfigMap)  { m.Finalizers = append(m.Finalizers, otherFinalizer) }
+
+// wantOnlyAWarning ends the engine, and checks its runs and its summary.
+func (f selecting) wantOnlyAWarning(types string, done int) {
+	f.t.Helper()
+	time.Sleep(10 * time.Minute)
+	summary := f.end()
+	expectCounts(f.t, summary, done, 0)
+	rig.WantEqual(f.t, f.types(), types)
+	if len(f.missing) != 1 || !summary.Clean() {
+		f.t.Errorf("warnings for %v, summary %+v; want one warning, and a clean summary", f.missing, summary)
+	}
+}
+
+func TestRemoval_runsNoCleanupForAnObjectThatIsGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{}, nil, "a")
+		f.do(f.server.Drop(selectedMap("a")))
+		f.wantOnlyAWarning("ADDED", 1)
+	})
+}
+
+func TestRemoval_dropsTheFailureOfAnObjectThatHadLeftTheSelection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{MaxTries: 1}, failsFor(watch.EventAdded), "a")
+		f.change("a", unselect)
+		time.Sleep(time.Minute)
+		expectCounts(t, f.engine.Summary(), 0, 1)
+
+		f.do(f.server.Drop(selectedMap("a")))
+		f.wantOnlyAWarning("ADDED", 0)
+	})
+}
+
+func TestRemoval_endsAFailedCleanupWhileAnotherFinalizerHoldsTheObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{MaxTries: 1}, failsFor(watch.EventDeleted), "a")
+		f.change("a", addOtherFinalizer)
+		time.Sleep(time.Minute)
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		time.Sleep(time.Minute)
+		expectCounts(t, f.engine.Summary(), 0, 1)
+
+		f.change("a", keepOtherFinalizer)
+		f.wantOnlyAWarning("ADDED MODIFIED DELETED", 0)
+	})
+}
+
+// The watch of the whole kind still shows the object from before it got the finalizer.
+func TestRemoval_isNotAssumedBecauseAWatchIsLate(t *testing.T) {
+	for late := range 2 { // the two watches begin in any order
+		synctest.Test(t, func(t *testing.T) {
+			f := beginFinalized(t, settings{}, nil)
+			f.server.Inject(harktest.Fault{Verb: "watch", Skip: late, Times: 1, Delay: 10 * time.Second})
+			f.server.CloseWatches()
+			time.Sleep(5 * time.Second)
+
+			f.do(f.server.Create(t.Context(), selectedMap("a")))
+			time.Sleep(time.Second)
+			f.change("a", unselect)
+			time.Sleep(time.Minute)
+			f.do(f.server.Delete(t.Context(), selectedMap("a")))
+			time.Sleep(time.Minute)
+
+			summary := f.end()
+			if summary.Done > 1 || !summary.Clean() || len(f.missing) > 0 {
+				t.Errorf("summary %+v, warnings for %v; want one object, and no warning", summary, f.missing)
+			}
+		})
+	}
+}
+
+// The cleanup removes the finalizer and fails. Its retry is due before the watch shows that.
+func TestRemoval_cancelsARetryAlthoughTheWatchIsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f selecting
+		fail := failsFor(watch.EventDeleted)
+		f = beginFinalized(t, settings{}, func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+			if r.Type == watch.EventDeleted {
+				f.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 20 * time.Second})
+				f.change("a", keepOtherFinalizer)
+			}
+			return fail(ctx, r)
+		}, "a")
+		f.change("a", addOtherFinalizer)
+		time.Sleep(time.Minute)
+
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		f.wantOnlyAWarning("ADDED MODIFIED DELETED", 0)
+	})
+}
