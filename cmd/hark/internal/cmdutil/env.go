@@ -103,7 +103,7 @@ type Env struct {
 	// "". connect.Flags.Client sets it, before any request is sent.
 	CredentialPlugin string
 	// TempDir is a directory from process.TempDir, which root.Main removes when
-	// the command ends. It is "" until WritePrivate or the command creates it.
+	// the command ends. It is "" until PrivateDir or the command creates it.
 	TempDir string
 	// loggedOnce is the set of texts that LogOnce has printed.
 	loggedOnce sync.Map
@@ -184,17 +184,27 @@ func (env *Env) Pick(english, chinese string) string {
 // not exist yet.
 func (env *Env) PollInterval() time.Duration { return cmp.Or(env.Hooks.Poll, time.Second) }
 
-// WritePrivate writes a temporary file that only the user can read, and returns
-// its absolute path. It is not safe for concurrent use.
-func (env *Env) WritePrivate(content []byte) (path string, err error) {
+// PrivateDir returns TempDir, which only the user can read, and creates it if
+// necessary. It is not safe for concurrent use.
+func (env *Env) PrivateDir() (path string, err error) {
 	if env.TempDir == "" {
 		env.TempDir, err = process.TempDir()
 		if err != nil {
 			return "", env.tempDirFailure(err)
 		}
 	}
+	return env.TempDir, nil
+}
 
-	path = filepath.Join(env.TempDir, rand.Text())
+// WritePrivate writes a temporary file that only the user can read, and returns
+// its absolute path. It is not safe for concurrent use.
+func (env *Env) WritePrivate(content []byte) (path string, err error) {
+	dir, err := env.PrivateDir()
+	if err != nil {
+		return "", err
+	}
+
+	path = filepath.Join(dir, rand.Text())
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		return "", env.tempDirFailure(err)
 	}

@@ -36,10 +36,6 @@ type Failure struct {
 	Try string
 	// Err is the cause, or nil.
 	Err error
-	// Undone says that the command was to finish some work, and did not. Ctrl+C
-	// and a closed standard output normally count as a successful end, whatever
-	// the error. With Undone, the command fails in these cases too.
-	Undone bool
 }
 
 func (f *Failure) Error() string { return f.Message }

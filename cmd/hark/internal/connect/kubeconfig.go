@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"bytes"
 	"cmp"
 	"net/http"
 	"os"
@@ -9,20 +8,17 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
-
-	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 )
 
 // KubeconfigFor returns a kubeconfig with a single context that connects as
 // config does. "hark run" passes it to the programs that it starts, so that
 // they talk to the same cluster. The context has the given name, or "hark" if
-// that is empty, and the given default namespace.
+// that is empty, and no default namespace.
 //
 // If config names files for tokens or certificates, the result refers to them
 // by their paths instead of copying them, because their content may be rotated.
-func KubeconfigFor(config *rest.Config, name, namespace string) ([]byte, error) {
+func KubeconfigFor(config *rest.Config, name string) (*api.Config, error) {
 	cluster, err := clusterEntry(config)
 	if err != nil {
 		return nil, err
@@ -42,14 +38,12 @@ func KubeconfigFor(config *rest.Config, name, namespace string) ([]byte, error) 
 	}
 
 	name = cmp.Or(name, "hark")
-	return clientcmd.Write(api.Config{
+	return &api.Config{
 		CurrentContext: name,
-		Contexts: map[string]*api.Context{
-			name: {Cluster: name, AuthInfo: name, Namespace: namespace},
-		},
-		Clusters:  map[string]*api.Cluster{name: cluster},
-		AuthInfos: map[string]*api.AuthInfo{name: user},
-	})
+		Contexts:       map[string]*api.Context{name: {Cluster: name, AuthInfo: name}},
+		Clusters:       map[string]*api.Cluster{name: cluster},
+		AuthInfos:      map[string]*api.AuthInfo{name: user},
+	}, nil
 }
 
 // clusterEntry returns the part of a kubeconfig that says how to reach the
@@ -129,17 +123,4 @@ func absolutePath(path string) (string, error) {
 		return "", err
 	}
 	return filepath.Join(dir, path), nil
-}
-
-// IsDefaultConnection reports whether a client without any flags would connect
-// as the kubeconfig in content says, so that a program can do without that
-// kubeconfig. It compares bytes, so content must be a result of KubeconfigFor
-// with the default name.
-func IsDefaultConnection(env *cmdutil.Env, content []byte) bool {
-	config, namespace, err := newFlags(env).Config()
-	if err != nil {
-		return false
-	}
-	usual, err := KubeconfigFor(config, "", namespace)
-	return err == nil && bytes.Equal(usual, content)
 }

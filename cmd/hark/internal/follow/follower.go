@@ -126,6 +126,9 @@ type Options struct {
 	// OnStale is called with the name of a kind when its cache becomes stale,
 	// which means that it may be far behind the server. It must return quickly.
 	OnStale func(kind string)
+	// OnSkipped is called for each object or event that cannot be read. It must
+	// return quickly.
+	OnSkipped func()
 }
 
 // Follower watches targets and prints their events.

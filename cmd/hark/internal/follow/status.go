@@ -186,4 +186,7 @@ func isPermanent(status reflector.Status, noWait bool) bool {
 // reportBadObject prints a notice about an object that could not be read.
 func (s *stream) reportBadObject(bad *watcherr.Error) {
 	s.follower.printNotice(text.ObjectSkipped, "kind", s.kind.GVK.Kind, "reason", bad.Error())
+	if onSkipped := s.follower.options.OnSkipped; onSkipped != nil {
+		onSkipped()
+	}
 }

@@ -7,9 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"strconv"
 	"time"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+	strictjson "sigs.k8s.io/json"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -53,115 +58,87 @@ const resultVariable = "HARK_RESULT"
 // answer is the JSON object with which a program answers. A nil field was not
 // given. The package comment describes the fields.
 type answer struct {
-	ID           string
-	RequeueAfter *string
-	Park         *string
-	Retry        *bool
-	Error        *string
-	RetryAfter   *string
+	ID           string  `json:"id"`
+	RequeueAfter *string `json:"requeueAfter"`
+	Park         *string `json:"park"`
+	Retry        *bool   `json:"retry"`
+	Error        *string `json:"error"`
+	RetryAfter   *string `json:"retryAfter"`
 }
 
 // maxAnswer is the maximum length of an answer in bytes.
 const maxAnswer = 64 << 10
 
-// errBadAnswer is wrapped by the errors that say what is wrong with an answer.
-var errBadAnswer = errors.New("the answer in $HARK_RESULT is not valid")
-
-func badAnswer(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", errBadAnswer, fmt.Sprintf(format, args...))
+// answerError says what is wrong with an answer.
+type answerError struct {
+	message string
+	isEmpty bool // the answer has nothing but white space
 }
 
-// parseAnswer decodes an answer. It fails unless text is a single JSON object
+// Error implements error.
+func (e *answerError) Error() string { return e.message }
+
+func badAnswer(lang text.Lang, reason string) *answerError {
+	return &answerError{message: lang.Say(text.BadAnswer, "reason", reason)}
+}
+
+// newTextDecoder returns the decoder with which kubectl reads files: UTF-8, unless a
+// byte order mark says UTF-16.
+func newTextDecoder() transform.Transformer {
+	return unicode.BOMOverride(unicode.UTF8.NewDecoder())
+}
+
+// parseAnswer decodes an answer. It fails unless content is a single JSON object
 // with only the fields of answer, each of the right type and at most once.
 //
-// The text may contain a part of a Secret, so an error quotes nothing from it
+// The content may hold a part of a Secret, so an error quotes nothing from it
 // but the name of a field, after hide has redacted that.
-func parseAnswer(text []byte, hide redactor) (answer, error) {
-	text = bytes.TrimSpace(text)
-	if err := checkSyntax(text); err != nil {
-		return answer{}, err
+func parseAnswer(content []byte, hide redactor, lang text.Lang) (answer, error) {
+	if len(content) > maxAnswer {
+		limit := strconv.Itoa(maxAnswer >> 10)
+		return answer{}, badAnswer(lang, lang.Say(text.AnswerTooLong, "limit", limit))
 	}
-
-	// Decode field by field, because json.Unmarshal would accept a field that
-	// occurs twice, or is spelled in another case.
-	var a answer
-	seen := map[string]bool{}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-
-	// Token cannot fail, because checkSyntax has accepted the text.
-	_, _ = decoder.Token() // the opening brace
-	for decoder.More() {
-		token, _ := decoder.Token()
-		name, _ := token.(string)
-
-		target, want := a.field(name)
-		if target == nil {
-			return answer{}, badAnswer("unknown field %q; "+
-				"the fields are requeueAfter, park, retry, error, retryAfter and id",
-				truncate(hide(name)))
-		}
-		if seen[name] {
-			return answer{}, badAnswer("%s occurs twice", name)
-		}
-		seen[name] = true
-
-		if err := decoder.Decode(target); err != nil {
-			return answer{}, badAnswer("%s must be %s", name, want)
-		}
-	}
-	return a, nil
-}
-
-// field returns a pointer to the field with this JSON name, or nil if there is
-// none. want describes the field's type for an error message.
-func (a *answer) field(name string) (target any, want string) {
-	switch name {
-	case "id":
-		return &a.ID, "a string"
-	case "requeueAfter":
-		return &a.RequeueAfter, `a string such as "30s"`
-	case "park":
-		return &a.Park, "a string"
-	case "retry":
-		return &a.Retry, "true or false"
-	case "error":
-		return &a.Error, "a string"
-	case "retryAfter":
-		return &a.RetryAfter, `a string such as "30s"`
-	}
-	return nil, ""
-}
-
-// checkSyntax fails unless text is a single JSON object of at most maxAnswer bytes.
-func checkSyntax(text []byte) error {
-	switch {
-	case len(text) > maxAnswer:
-		return badAnswer("it is longer than %d KiB", maxAnswer>>10)
-	case bytes.HasPrefix(text, []byte("\ufeff")), bytes.HasPrefix(text, []byte("\xff\xfe")):
-		return badAnswer("it begins with a byte order mark; write UTF-8 without one")
-	case !bytes.HasPrefix(text, []byte("{")):
-		return badAnswer(`it does not begin with {; want a JSON object such as {"error":"reason"}`)
-	}
-
-	var object json.RawMessage
-	err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return badAnswer("JSON syntax error near byte %d; "+
-			"check the quotes, or build the answer with jq", syntax.Offset)
-	}
+	content, _, err := transform.Bytes(newTextDecoder(), content)
 	if err != nil {
-		return badAnswer("a closing quote or brace is missing")
+		return answer{}, badAnswer(lang, err.Error())
 	}
-	if len(object) < len(text) {
-		return badAnswer("text follows the JSON object; write only one answer")
+
+	// A shell creates the file before the command that is to fill it can fail.
+	if len(bytes.TrimSpace(content)) == 0 {
+		empty := badAnswer(lang, lang.Say(text.AnswerEmpty))
+		empty.isEmpty = true
+		return answer{}, empty
 	}
-	return nil
+
+	// The pointer stays nil for null, which jq prints for a missing field.
+	var a *answer
+	fieldErrs, err := strictjson.UnmarshalStrict(content, &a)
+	isSyntaxError, offset := strictjson.SyntaxErrorOffset(err)
+	wrongType, _ := errors.AsType[*json.UnmarshalTypeError](err)
+
+	var reason string
+	switch {
+	case isSyntaxError:
+		reason = lang.Say(text.AnswerSyntax, "offset", strconv.FormatInt(offset, 10))
+	case wrongType != nil && wrongType.Field != "":
+		reason = lang.Say(text.AnswerFieldType, "field", wrongType.Field)
+	case err != nil, a == nil:
+		reason = lang.Say(text.AnswerNotAnObject)
+	case len(fieldErrs) > 0:
+		if field, ok := errors.AsType[strictjson.FieldError](fieldErrs[0]); ok {
+			field.SetFieldPath(truncate(hide(field.FieldPath())))
+		}
+		reason = lang.Say(text.AnswerField, "reason", fieldErrs[0].Error())
+	default:
+		return *a, nil
+	}
+	return answer{}, badAnswer(lang, reason)
 }
 
 // looksLikeAnswer reports whether parseAnswer would accept a line of output.
 func looksLikeAnswer(line []byte) bool {
 	// The error is not shown, so the redactor needs no Secrets.
-	_, err := parseAnswer(line, redact.TextFunc())
+	_, err := parseAnswer(line, redact.TextFunc(), text.English)
 	return err == nil
 }
 
@@ -170,27 +147,27 @@ func looksLikeAnswer(line []byte) bool {
 // newline. If the input is not a valid object, the token is the rest of the
 // line, so that reading can resume after a malformed answer.
 func splitAnswers(data []byte, atEOF bool) (advance int, token []byte, err error) {
-	text := bytes.TrimLeft(data, " \t\r\n")
-	spaces := len(data) - len(text)
-	if len(text) == 0 {
+	rest := bytes.TrimLeft(data, " \t\r\n")
+	spaces := len(data) - len(rest)
+	if len(rest) == 0 {
 		return spaces, nil, nil
 	}
 
-	if text[0] == '{' {
+	if rest[0] == '{' {
 		var object json.RawMessage
-		err := json.NewDecoder(bytes.NewReader(text)).Decode(&object)
+		err := json.NewDecoder(bytes.NewReader(rest)).Decode(&object)
 		if err == nil {
 			return spaces + len(object), object, nil
 		}
 
 		// Ask for more input if the object is merely incomplete.
-		mayContinue := !atEOF && len(text) <= maxAnswer
+		mayContinue := !atEOF && len(rest) <= maxAnswer
 		if mayContinue && errors.Is(err, io.ErrUnexpectedEOF) {
 			return spaces, nil, nil
 		}
 	}
 
-	line, _, _ := bytes.Cut(text, []byte("\n"))
+	line, _, _ := bytes.Cut(rest, []byte("\n"))
 	return spaces + len(line), line, nil
 }
 
@@ -198,9 +175,10 @@ func splitAnswers(data []byte, atEOF bool) (advance int, token []byte, err error
 const noReason = "the answer in $HARK_RESULT gives no reason"
 
 // toResult converts an answer to the result of a run.
-func (a answer) toResult() (Result, error) {
+func (a answer) toResult(lang text.Lang) (Result, error) {
 	if fields := a.exclusiveFields(); len(fields) > 1 {
-		return Result{}, badAnswer("%s exclude each other", strings.Join(fields, " and "))
+		reason := lang.Say(text.AnswerFieldsExclusive, "field", fields[0], "other", fields[1])
+		return Result{}, badAnswer(lang, reason)
 	}
 
 	switch {
@@ -270,11 +248,11 @@ func (a answer) withRetryAfter(err error) error {
 }
 
 // parsePause reads the positive duration in a field of an answer.
-func parsePause(field, text string) (time.Duration, error) {
-	after, err := time.ParseDuration(text)
+func parsePause(field, value string) (time.Duration, error) {
+	after, err := time.ParseDuration(value)
 	if err != nil || after <= 0 {
 		return 0, fmt.Errorf("%s is %q; want a positive time in ms, s, m or h, such as 30s",
-			field, truncate(text))
+			field, truncate(value))
 	}
 	return after, nil
 }

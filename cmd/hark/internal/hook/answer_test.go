@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
 func TestLooksLikeAnswer_acceptsOnlyAnExactAnswer(t *testing.T) {
@@ -36,11 +38,11 @@ func FuzzAnswersNeverPanic(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, line []byte) {
-		a, err := parseAnswer(line, strings.Clone)
+		a, err := parseAnswer(line, strings.Clone, text.English)
 		if err != nil {
 			return
 		}
-		if result, err := a.toResult(); result.RequeueAfter < 0 || err != nil && result != (Result{}) {
+		if result, err := a.toResult(text.English); result.RequeueAfter < 0 || err != nil && result != (Result{}) {
 			t.Errorf("%q: %+v, %v", line, result, err)
 		}
 	})
@@ -106,13 +108,13 @@ func TestClip_keepsWholeCharacters(t *testing.T) {
 }
 
 func TestAnswer_failsWithAReasonIfTheProgramGivesNone(t *testing.T) {
-	for _, text := range []string{`{"error":""}`, `{"park":""}`} {
-		a, err := parseAnswer([]byte(text), strings.Clone)
+	for _, content := range []string{`{"error":""}`, `{"park":""}`} {
+		a, err := parseAnswer([]byte(content), strings.Clone, text.English)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.toResult(); err == nil || err.Error() == "" {
-			t.Errorf("%s: error %q; want one with a text", text, err)
+		if _, err := a.toResult(text.English); err == nil || err.Error() == "" {
+			t.Errorf("%s: error %q; want one with a text", content, err)
 		}
 	}
 }

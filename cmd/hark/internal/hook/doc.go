@@ -25,6 +25,9 @@
 //	exit code 100  like "park"; the answer may give the reason
 //	any other      failed
 //
+// Despite exit code 0, a run fails if the file is empty, or if the program leaves
+// a job that is ended with the run or loses its output.
+//
 // [Stream] keeps programs running. Each program reads one request per line, and
 // HARK_RESULT is a named pipe. Each request has a random "id", which its answer
 // must repeat, so that a late or second answer cannot count for another

@@ -142,3 +142,6 @@ func writeResult(text string) {
 		panic(err)
 	}
 }
+
+// notValid is the beginning of the error for an answer that is not valid.
+const notValid = "the answer in $HARK_RESULT is not valid"

@@ -68,7 +68,8 @@ func everyByte() []byte {
 }
 
 func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
-	wrongType := errBadAnswer.Error() + ": park must be a string"
+	wrongType := notValid + `: park has the wrong type; retry is true or false, ` +
+		`and the other fields are strings, such as "30s" for a time`
 	for _, tc := range []struct {
 		code   int
 		answer string
@@ -76,7 +77,8 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 		err    string
 	}{
 		{code: 0},
-		{code: 0, answer: "\n"},
+		{code: 1, answer: "\n", err: "exit code 1: said"},
+		{code: 75, answer: "\n", err: ErrAgain.Error()},
 		{code: 0, answer: `{}`},
 		{code: 75, err: ErrAgain.Error()},
 		{code: 100, err: "exit code 100: said"},
@@ -113,7 +115,7 @@ func TestOnce_combinesExitCodeAndAnswer(t *testing.T) {
 		{
 			code:   0,
 			answer: `{"retryAfter":"1s","park":"no"}`,
-			err:    errBadAnswer.Error() + ": park and retryAfter exclude each other",
+			err:    notValid + ": park and retryAfter exclude each other",
 		},
 	} {
 		var out collected

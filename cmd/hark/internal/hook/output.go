@@ -41,10 +41,6 @@ const (
 	// StrayAnswer means that an answer lacks the id of the open request, and
 	// was ignored.
 	StrayAnswer
-
-	// ChildNotAwaited means that a program has exited with 0 while another
-	// process kept its output open. The work of that process may be lost.
-	ChildNotAwaited
 )
 
 // linger limits how long a pipe is read after the program has ended, if another
@@ -70,6 +66,9 @@ type outputReader struct {
 	// lines belongs to forwardLines, until that returns and closes ended.
 	lines lineWriter
 	ended chan struct{}
+
+	// wasKeptOpen is set by close if another process could still write to the pipe.
+	wasKeptOpen bool
 }
 
 // newOutputReader creates a pipe, and starts a goroutine that copies it to
@@ -171,6 +170,6 @@ func (o *outputReader) flush(ctx context.Context) error {
 
 // close waits until all output of an ended program has been passed on.
 func (o *outputReader) close() {
-	o.pipe.Finish()
+	o.wasKeptOpen = o.pipe.Finish()
 	<-o.ended
 }

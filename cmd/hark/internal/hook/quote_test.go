@@ -51,7 +51,7 @@ func TestRun_quotesTheLastLinesWithoutSecretValues(t *testing.T) {
 		},
 		{
 			`{"` + token + `":1}`, "", "0",
-			errBadAnswer.Error() +
+			notValid +
 				`: unknown field "REDACTED"; the fields are requeueAfter, park, retry, error, retryAfter and id`,
 		},
 		{

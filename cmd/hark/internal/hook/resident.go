@@ -12,8 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/text/transform"
+
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/internal/display/redact"
+	"github.com/gocampus/hark/internal/support/chans"
 )
 
 // residentProgram is one process of a Stream. It stays alive between requests,
@@ -177,7 +180,7 @@ func (r *residentProgram) warnOfAnswerOnStdout(line []byte) {
 func (r *residentProgram) readAnswers(pipe io.Reader) {
 	// The buffer has room beyond maxAnswer, so that an answer which is too long
 	// still becomes a token, and parseAnswer can reject it.
-	scanner := bufio.NewScanner(pipe)
+	scanner := bufio.NewScanner(transform.NewReader(pipe, newTextDecoder()))
 	scanner.Buffer(nil, 2*maxAnswer)
 	scanner.Split(splitAnswers)
 
@@ -301,21 +304,29 @@ func (r *residentProgram) lastAnswer() ([]byte, error) {
 	return nil, endedError(r.process.Err(), r.lastOutput)
 }
 
+// hasLostJob reports whether the program has exited with 0, and left a job that
+// could not finish. It must not be called before ended is closed.
+func (r *residentProgram) hasLostJob() bool {
+	isCutOff := r.process.HasCutOffJob() || r.stdout.wasKeptOpen || r.stderr.wasKeptOpen
+	return r.process.Err() == nil && isCutOff
+}
+
 // terminate asks the program to end, kills it if it is still running after
 // killAfter, and waits until its output has been read.
 func (r *residentProgram) terminate(killAfter time.Duration) {
 	_ = r.stdin.Close()
-	r.process.Terminate(killAfter)
+	if !chans.IsClosed(r.process.Ended()) {
+		r.process.Terminate(killAfter)
+	}
 	<-r.ended
 }
 
-// closeAndWait closes the program's stdin and waits for its end. If that takes
-// longer than killAfter, it terminates the program.
-func (r *residentProgram) closeAndWait(killAfter time.Duration) {
+// closeAndWait closes the program's stdin, and waits for its end, but no longer
+// than limit.
+func (r *residentProgram) closeAndWait(limit time.Duration) {
 	_ = r.stdin.Close()
 	select {
 	case <-r.ended:
-	case <-time.After(killAfter):
-		r.terminate(killAfter)
+	case <-time.After(limit):
 	}
 }

@@ -12,6 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
 func init() {
@@ -86,7 +89,7 @@ func TestStream_ignoresAndReportsStrayAnswers(t *testing.T) {
 			t.Errorf("%s: %q; want %q", role, got, want)
 		}
 
-		s.Close()
+		_ = s.Close()
 		if !slices.Equal(out.warned(), []Warning{StrayAnswer, StrayAnswer, StrayAnswer}) {
 			t.Errorf("%s: warnings %v; want three stray answers", role, out.warned())
 		}
@@ -129,7 +132,7 @@ func TestRun_leavesNoResultFiles(t *testing.T) {
 
 	s, out := newStream(t, "answersAndEnds")
 	ask(t, s, "a")
-	s.Close()
+	_ = s.Close()
 	_, _ = (&Once{Command: s.Command, Output: out}).Run(t.Context(), question("a"))
 
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
@@ -139,28 +142,30 @@ func TestRun_leavesNoResultFiles(t *testing.T) {
 
 func TestOnce_saysWhatIsWrongWithAnAnswer(t *testing.T) {
 	for answer, want := range map[string]string{
-		`done`:                       "it does not begin with {",
-		`null`:                       "it does not begin with {",
-		`[{}]`:                       "it does not begin with {",
-		"\ufeff{}":                   "byte order mark",
-		"\xff\xfe{":                  "byte order mark",
+		``:                           "it is empty",
+		"\r\n":                       "it is empty",
+		"\ufeff\n":                   "it is empty",
+		`done`:                       "JSON syntax error near byte",
+		`null`:                       "it is not a JSON object",
+		`[{}]`:                       "it is not a JSON object",
+		"\xff\xfe{":                  "JSON syntax error near byte",
 		`{error:x}`:                  "JSON syntax error near byte",
 		`{'error':'x'}`:              "JSON syntax error near byte",
 		`{"retry":True}`:             "JSON syntax error near byte",
 		`{"retry":true,}`:            "JSON syntax error near byte",
 		"{\"error\":\"a\nb\"}":       "JSON syntax error near byte",
-		`{"error":"x"`:               "a closing quote or brace is missing",
-		`{"error":"x}`:               "a closing quote or brace is missing",
-		`{} {}`:                      "text follows the JSON object",
-		`{}}`:                        "text follows the JSON object",
+		`{"error":"x"`:               "JSON syntax error near byte 12",
+		`{"error":"x}`:               "JSON syntax error near byte 12",
+		`{} {}`:                      "write exactly one JSON object",
+		`{}}`:                        "write exactly one JSON object",
 		`{"requeue":true}`:           `unknown field "requeue"; the fields are`,
 		`{"Error":"x"}`:              `unknown field "Error"`,
-		`{"park":"a","park":"b"}`:    "park occurs twice",
-		`{"park":true}`:              "park must be a string",
-		`{"error":{"code":1}}`:       "error must be a string",
-		`{"id":1}`:                   "id must be a string",
-		`{"retry":"true"}`:           "retry must be true or false",
-		`{"requeueAfter":30}`:        `requeueAfter must be a string such as "30s"`,
+		`{"park":"a","park":"b"}`:    `duplicate field "park"`,
+		`{"park":true}`:              "park has the wrong type",
+		`{"error":{"code":1}}`:       "error has the wrong type",
+		`{"id":1}`:                   "id has the wrong type",
+		`{"retry":"true"}`:           "retry has the wrong type",
+		`{"requeueAfter":30}`:        "requeueAfter has the wrong type",
 		`{"requeueAfter":"30"}`:      `requeueAfter is "30"; want a positive time in ms, s, m or h`,
 		`{"requeueAfter":"1d"}`:      `requeueAfter is "1d"; want a positive time in ms, s, m or h`,
 		`{"retryAfter":"0s"}`:        `retryAfter is "0s"; want a positive time`,
@@ -170,6 +175,43 @@ func TestOnce_saysWhatIsWrongWithAnAnswer(t *testing.T) {
 		if _, err := once.Run(t.Context(), question("web")); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v; want %s", answer, err, want)
+		}
+	}
+}
+
+// encodings holds the ways in which the tools of Windows write a text.
+var encodings = map[string]encoding.Encoding{
+	"UTF-8 with a mark": unicode.UTF8BOM,
+	"UTF-16 LE":         unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+	"UTF-16 BE":         unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+}
+
+func init() {
+	roles["answersEncoded"] = func() { // with and without --stream; each answer has its own mark
+		for in := json.NewDecoder(os.Stdin); ; {
+			var r Request
+			if in.Decode(&r) != nil {
+				return
+			}
+			encoded, _ := encodings[os.Args[1]].NewEncoder().String(withID(`{"park":"没有"}`, r.ID) + "\r\n")
+			writeResult(encoded)
+		}
+	}
+}
+
+func TestRun_readsAnAnswerAsWindowsWritesIt(t *testing.T) {
+	for name := range encodings {
+		once := &Once{Command: command("answersEncoded", name), Output: &collected{}}
+		if _, err := once.Run(t.Context(), question("web")); err == nil || err.Error() != "没有" {
+			t.Errorf("%s: error %v; want the reason in the answer", name, err)
+		}
+
+		s, _ := newStream(t, "answersEncoded")
+		s.Command.Args = []string{name}
+		for range 2 {
+			if got := ask(t, s, "web"); got != "park: 没有" {
+				t.Errorf("%s, with --stream: %s; want the reason in the answer", name, got)
+			}
 		}
 	}
 }

@@ -4,7 +4,6 @@ package hook
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -38,13 +37,13 @@ func init() {
 
 func TestOnce_failsIfTheResultIsAPipe(t *testing.T) {
 	once := &Once{Command: command("leavesPipe"), Output: &collected{}}
-	if _, err := once.Run(t.Context(), question("web")); !errors.Is(err, errBadAnswer) {
+	if _, err := once.Run(t.Context(), question("web")); !strings.HasPrefix(fmt.Sprint(err), notValid) {
 		t.Errorf("error %v; want an answer that is not valid", err)
 	}
 }
 
 func TestOnce_failsOnAFullDiskOnlyIfTheAnswerIsEmpty(t *testing.T) {
-	for role, want := range map[string]string{"ignoresWriteError": "the answer is empty", "givesNoAnswer": "<nil>"} {
+	for role, want := range map[string]string{"ignoresWriteError": "it is empty", "givesNoAnswer": "<nil>"} {
 		output := &collected{}
 		once := &Once{Command: command("onFullDisk", role), Output: output}
 		if _, err := once.Run(t.Context(), question("web")); err != nil {

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/support/chans"
 )
 
@@ -20,10 +22,17 @@ import (
 type Stream struct {
 	Command Command
 	Output  Output
+	Lang    text.Lang // of the errors
+
+	// Kubeconfigs provides the file for KUBECONFIG. It may be nil.
+	Kubeconfigs Kubeconfigs
 
 	// KillAfter is the time between asking a program to end and killing it; 0 or
 	// less means process.DefaultKillAfter.
 	KillAfter time.Duration
+
+	// hasLostJob is set when a program has left a job that could not finish.
+	hasLostJob atomic.Bool
 
 	mu    sync.Mutex    // guards the fields below
 	idle  []*streamSlot // not in use by a run; the last one was used last
@@ -35,6 +44,8 @@ type Stream struct {
 type streamSlot struct {
 	number  int              // from 1; the program gets it in HARK_WORKER
 	program *residentProgram // nil when there is none
+
+	kubeconfig Kubeconfig // of program, if there is one
 }
 
 // Run implements engine.Program. It sends the request and waits for the answer.
@@ -48,13 +59,13 @@ type streamSlot struct {
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	slot := s.acquireSlot()
 	defer s.releaseSlot(slot)
-	if err := s.ensureRunning(slot); err != nil {
+	if err := s.ensureRunning(slot, r.Key.Namespace); err != nil {
 		return Result{}, err
 	}
 
-	text, err := slot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
+	content, err := slot.program.roundTrip(ctx, r, killAfterOrDefault(s.KillAfter))
 	if err == nil {
-		return r.resultOfAnswer(text)
+		return r.resultOfAnswer(content, s.Lang)
 	}
 	if ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", context.Cause(ctx), ErrSilent)
@@ -62,20 +73,20 @@ func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 
 	// The program has ended, or may still be working on the request. In either
 	// case it cannot take another.
-	slot.dropProgram(killAfterOrDefault(s.KillAfter))
+	s.dropProgram(slot)
 	return Result{}, err
 }
 
 // resultOfAnswer converts the text of an answer to the result of a run.
-func (r *Request) resultOfAnswer(text []byte) (Result, error) {
+func (r *Request) resultOfAnswer(content []byte, lang text.Lang) (Result, error) {
 	hide := r.newRedactor()
-	a, err := parseAnswer(text, hide)
+	a, err := parseAnswer(content, hide, lang)
 	if err != nil {
 		return Result{}, err
 	}
 
 	hide.redactAnswer(&a)
-	return a.toResult()
+	return a.toResult(lang)
 }
 
 // acquireSlot returns an idle slot, preferably one with a running program. If
@@ -114,39 +125,56 @@ func (s *streamSlot) isRunning() bool {
 	return s.program != nil && !chans.IsClosed(s.program.ended)
 }
 
-// dropProgram removes the program, and terminates it if it is still running.
-func (s *streamSlot) dropProgram(killAfter time.Duration) {
-	s.program.terminate(killAfter)
-	s.program = nil
+// dropProgram removes the program of a slot, and terminates it if it is still
+// running.
+func (s *Stream) dropProgram(slot *streamSlot) {
+	slot.program.terminate(killAfterOrDefault(s.KillAfter))
+	if slot.program.hasLostJob() {
+		s.hasLostJob.Store(true)
+	}
+
+	slot.kubeconfig.Release()
+	slot.program = nil
 }
 
-// ensureRunning starts a program if none is running.
-func (s *Stream) ensureRunning(slot *streamSlot) error {
+// ensureRunning starts a program if none is running, and prepares its kubeconfig
+// for an object in a namespace.
+func (s *Stream) ensureRunning(slot *streamSlot, namespace string) error {
 	if slot.isRunning() {
-		return nil
+		return slot.kubeconfig.Prepare(namespace)
 	}
 
 	if slot.program != nil {
 		// The program has ended between two requests.
-		slot.dropProgram(killAfterOrDefault(s.KillAfter))
+		s.dropProgram(slot)
 	}
 
-	env := slices.Concat(s.Command.Env, []string{
+	kubeconfig, err := acquireKubeconfig(s.Kubeconfigs, namespace)
+	if err != nil {
+		return err
+	}
+	env := slices.Concat(s.Command.Env, kubeconfig.Env(), []string{
 		"HARK_SCHEMA=" + Schema,
 		"HARK_STREAM=1",
 		"HARK_WORKER=" + strconv.Itoa(slot.number),
 	})
 	program, err := startResident(s.Command, env, s.Output)
 	if err != nil {
+		kubeconfig.Release()
 		return err
 	}
+
 	slot.program = program
+	slot.kubeconfig = kubeconfig
 	return nil
 }
 
 // Close closes the stdin of all programs, and returns when all have ended. It
 // ends those that are still running after KillAfter. No run may be in progress.
-func (s *Stream) Close() {
+//
+// It returns an error if any program of the Stream has left a job that could not
+// finish. Such a job cannot be attributed to a request, so no run has failed for it.
+func (s *Stream) Close() error {
 	s.mu.Lock()
 	idle := s.idle
 	s.idle = nil
@@ -155,10 +183,18 @@ func (s *Stream) Close() {
 	var ending sync.WaitGroup
 	for _, slot := range idle {
 		if slot.program != nil {
-			ending.Go(func() { slot.program.closeAndWait(killAfterOrDefault(s.KillAfter)) })
+			ending.Go(func() {
+				slot.program.closeAndWait(killAfterOrDefault(s.KillAfter))
+				s.dropProgram(slot)
+			})
 		}
 	}
 	ending.Wait()
+
+	if s.hasLostJob.Load() {
+		return errJobCutOff(s.Lang)
+	}
+	return nil
 }
 
 // endedError returns the error for a program that ended without an answer.

@@ -66,7 +66,7 @@ func newStream(t *testing.T, role string) (*Stream, *collected) {
 	t.Helper()
 	out := &collected{}
 	s := &Stream{Command: command(role), Output: out, KillAfter: 50 * time.Millisecond}
-	t.Cleanup(s.Close)
+	t.Cleanup(func() { _ = s.Close() })
 	return s, out
 }
 
@@ -89,7 +89,7 @@ func ask(t *testing.T, s *Stream, name string) string {
 }
 
 func TestStream_turnsAnswersIntoOutcomes(t *testing.T) {
-	invalid := errBadAnswer.Error() + ": "
+	invalid := notValid + ": "
 	s, out := newStream(t, "answer")
 	s.KillAfter = time.Minute // Close must let the program write its last line
 
@@ -114,7 +114,7 @@ func TestStream_turnsAnswersIntoOutcomes(t *testing.T) {
 		}
 	}
 
-	s.Close()
+	_ = s.Close()
 	if want := "a line\n{\"level\":\"info\"}\n{\n"; out.stdout() != want ||
 		out.stderr() != "the end of 13\n" {
 		t.Errorf("passed on %q and %q; want %q, and that one program answered all",
@@ -162,7 +162,7 @@ func TestStream_prefersTheRunningProgramThatWasUsedLast(t *testing.T) {
 	s, _ := newStream(t, "answer")
 	slots := []*streamSlot{s.acquireSlot(), s.acquireSlot(), s.acquireSlot()}
 	for _, slot := range slots[:2] {
-		if err := s.ensureRunning(slot); err != nil {
+		if err := s.ensureRunning(slot, ""); err != nil {
 			t.Error(err)
 		}
 	}
@@ -222,7 +222,7 @@ func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 		// No slot is released before the end of the test, so each run gets its own.
 		streamSlot := s.acquireSlot()
 		running.Go(func() {
-			if err := s.ensureRunning(streamSlot); err != nil {
+			if err := s.ensureRunning(streamSlot, ""); err != nil {
 				t.Error(err)
 			}
 			text, err := streamSlot.program.roundTrip(t.Context(), question("pid"), time.Second)
@@ -230,7 +230,7 @@ func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			_, err = question("pid").resultOfAnswer(text)
+			_, err = question("pid").resultOfAnswer(text, "en")
 			pids <- err.Error()
 		})
 		t.Cleanup(func() { s.releaseSlot(streamSlot); s.Close() })

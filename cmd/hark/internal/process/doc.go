@@ -7,7 +7,7 @@
 // program or this process ends. These processes escape:
 //
 //   - On Unix, those in another session. A program that must leave a process
-//     behind can start it with setsid.
+//     behind can start it with setsid, and must redirect its output.
 //   - On Unix other than Linux, also those in another process group, such as the
 //     one that timeout(1) creates.
 //   - On Windows, those that the program starts in the moment before it is put

@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-func TestOutputWasKeptOpen_isTrueForAChildThatFloodsIt(t *testing.T) {
+func TestHasCutOffJob_isTrueForAChildThatFloodsTheOutput(t *testing.T) {
 	p := start(t, Spec{Path: "/bin/sh", Args: []string{"-c", "yes &"}, Stdout: io.Discard})
-	if err := p.Wait(t.Context(), patience); err != nil || !p.OutputWasKeptOpen() {
-		t.Errorf("Wait: %v, OutputWasKeptOpen: %t", err, p.OutputWasKeptOpen())
+	if err := p.Wait(t.Context(), patience); err != nil || !p.HasCutOffJob() {
+		t.Errorf("Wait: %v, HasCutOffJob: %t", err, p.HasCutOffJob())
 	}
 }
 
@@ -33,7 +33,7 @@ func TestStart_losesNoOutputToASlowWriter(t *testing.T) {
 	if got, _ := io.ReadAll(reader); !strings.HasSuffix(string(got), "last\n") {
 		t.Errorf("the output is %q; want both lines", got)
 	}
-	if p.OutputWasKeptOpen() {
+	if p.HasCutOffJob() {
 		t.Error("the slow writer was taken for a process that keeps the output open")
 	}
 }

@@ -15,8 +15,8 @@ const (
 	// between asking a program to end and killing it.
 	DefaultKillAfter = 5 * time.Second
 
-	// linger limits how long output is read after the program has ended. A child
-	// of the program may keep the output open indefinitely.
+	// linger is the time that other processes get to end by themselves after the
+	// program has ended, and so limits how long their output is read.
 	linger = time.Second
 
 	// leftoverGrace is the time that leftovers get to end before they are killed.
@@ -59,6 +59,9 @@ type Process struct {
 	output outputCopier
 	ended  chan struct{} // closed when the whole group has ended
 	err    error         // how the program ended; valid once ended is closed
+
+	// hasCutOffJob is the result of HasCutOffJob; valid once ended is closed.
+	hasCutOffJob bool
 
 	// isTerminating is set from the moment when Terminate asks the group to end
 	// until it has killed the group.
@@ -113,8 +116,32 @@ func (p *Process) run(s Spec, started chan<- error) {
 		time.Sleep(slowPollPause)
 	}
 
+	defer p.group.release()
+	deadline := time.Now().Add(linger)
 	p.output.finish()
-	p.endLeftovers()
+
+	// After a failure, nothing depends on whether the leftovers end by themselves.
+	if p.err != nil {
+		deadline = time.Now()
+	}
+	hasLeftovers := !p.awaitLeftovers(deadline)
+	p.hasCutOffJob = hasLeftovers || p.output.wasKeptOpen.Load()
+	if hasLeftovers {
+		p.endLeftovers()
+	}
+}
+
+// awaitLeftovers waits until the group is empty, and returns false if it is not
+// by the deadline. A helper that the program has just killed needs a moment to
+// end, and so does a job to leave the group with setsid.
+func (p *Process) awaitLeftovers(deadline time.Time) (isEmpty bool) {
+	for p.group.hasLeftovers() {
+		if !time.Now().Before(deadline) {
+			return false
+		}
+		time.Sleep(pollPause)
+	}
+	return true
 }
 
 func (p *Process) start(s Spec) (err error) {
@@ -132,11 +159,6 @@ func (p *Process) start(s Spec) (err error) {
 // endLeftovers ends the remaining processes of the group and waits for them. It
 // gives up on a process that hangs in the kernel.
 func (p *Process) endLeftovers() {
-	defer p.group.release()
-	if !p.group.hasLeftovers() {
-		return
-	}
-
 	// The processes get one grace period to end by themselves, and a second one
 	// to die after they were killed.
 	p.group.terminate()
@@ -159,10 +181,11 @@ func (p *Process) Ended() <-chan struct{} { return p.ended }
 // is closed.
 func (p *Process) Err() error { return p.err }
 
-// OutputWasKeptOpen reports whether another process still had the program's
-// output open when the copying of that output ended, normally a second after the
-// program. It must not be called before Ended is closed.
-func (p *Process) OutputWasKeptOpen() bool { return p.output.wasKeptOpen.Load() }
+// HasCutOffJob reports whether a process outlived the program, and was ended or
+// lost its output for that reason. The second also happens to a process outside
+// the group, and its next write normally kills it. HasCutOffJob must not be
+// called before Ended is closed.
+func (p *Process) HasCutOffJob() bool { return p.hasCutOffJob }
 
 // Wait waits for the end of the group and returns Err. If ctx ends first, it asks
 // the group to end (SIGTERM, on Windows CTRL_BREAK), kills it after killAfter, and

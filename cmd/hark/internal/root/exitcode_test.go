@@ -2,7 +2,12 @@ package root
 
 import (
 	"io"
+	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
@@ -90,4 +96,55 @@ func TestServers_dropARequestWhoseBodyNeverComes(t *testing.T) {
 		}
 		c.do(conn.Close())
 	}
+}
+
+func TestRun_failsIfItsReaderLeavesBeforeTheWorkIsDone(t *testing.T) {
+	for flag, want := range map[string]int{"--dry-run=false": cmdutil.ExitError, "--dry-run": cmdutil.ExitDone} {
+		c := newCluster(t, harktest.Options{})
+		hark := c.run("configmaps", flag, "--", program(t, "by-name")).listens(1)
+		hark.out.fail(brokenPipeError(t))
+
+		if want == cmdutil.ExitError {
+			c.createConfigMap("parks", "1")
+			hark.says("the quota is used up")
+		}
+		c.createConfigMap("prints", "1")
+		if code := hark.exit(); code != want || strings.Contains(hark.err.String(), "not done") != (want != 0) {
+			t.Errorf("%s: exit %d; want %d\n%s", flag, code, want, hark.err)
+		}
+	}
+}
+
+func TestRun_failsIfOnceHasSkippedAnUnreadableObject(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	c.createConfigMap("unreadable", "1")
+
+	proxy := httputil.NewSingleHostReverseProxy(must.Get(url.Parse(c.URL())))
+	proxy.Transport = &http.Transport{DisableKeepAlives: true}
+	proxy.ErrorLog = log.New(io.Discard, "", 0)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch query := r.URL.Query(); {
+		case query.Has("sendInitialEvents"):
+			w.WriteHeader(http.StatusUnprocessableEntity) // as a server without streaming lists
+			return
+		case query.Has("watch"):
+			proxy.ServeHTTP(w, r)
+			return
+		}
+
+		response := httptest.NewRecorder()
+		r.Header.Del("Accept-Encoding")
+		proxy.ServeHTTP(response, r)
+		w.Header().Set("Content-Type", response.Header().Get("Content-Type"))
+		w.WriteHeader(response.Code)
+		_, _ = io.WriteString(w, strings.Replace(response.Body.String(), `"unreadable"`, "7", 1))
+	}))
+	t.Cleanup(server.Close)
+
+	hark := c.run("configmaps", "--once", "--server", server.URL, "--", program(t, "env"))
+	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "error: hark has skipped") {
+		t.Errorf("exit %d; want 1\n%s", code, hark.err)
+	}
+	hark.prints("configmaps/default/a")
 }

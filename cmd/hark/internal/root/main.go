@@ -53,9 +53,8 @@ func failIfUnfinished(env *cmdutil.Env, cmd *cobra.Command, err error) error {
 		return err
 	}
 
-	failure := cmdutil.NewFailure(env.Say(text.InterruptedEarly), "", err)
-	failure.Undone = true
-	return failure
+	// With err as its cause, the failure would count as a clean end.
+	return cmdutil.NewFailure(env.Say(text.InterruptedEarly), "", nil)
 }
 
 // discardLogs stops client-go from logging to the terminal. The command reports
@@ -85,15 +84,11 @@ func reportResult(env *cmdutil.Env, err error) int {
 	return failure.Code
 }
 
-// wasEndedByUser reports whether the command was interrupted, or its reader had
-// seen enough, as in "hark watch pods | head -1". It returns false for an error
-// with cmdutil.Failure.Undone, because that is a failure whatever ended the
-// command.
+// wasEndedByUser reports whether err only says that the command was interrupted,
+// or that its reader had seen enough, as in "hark watch pods | head -1". Any other
+// error is a failure, whatever ended the command.
 func wasEndedByUser(env *cmdutil.Env, err error) bool {
-	if failure, ok := errors.AsType[*cmdutil.Failure](err); ok && failure.Undone {
-		return false
-	}
-	isReaderGone := console.ReaderGone(env.Stdout.Err())
+	isReaderGone := console.ReaderGone(env.Stdout.Err()) && (err == nil || console.ReaderGone(err))
 	isInterrupted := errors.Is(err, context.Canceled) || errors.Is(err, cmdutil.ErrInterrupted)
 	return isReaderGone || isInterrupted
 }

@@ -25,30 +25,61 @@ func setsidRecipe(t *testing.T) string {
 	return match[1]
 }
 
-func TestRun_warnsOnceOfAChildThatKeepsTheOutputOpen(t *testing.T) {
-	testenv.NeedsPrograms(t, "sh", "sleep")
+func TestRun_failsIfAJobOfTheProgramCannotFinish(t *testing.T) {
+	testenv.NeedsPrograms(t, "sh", "sleep", "setsid")
+	const (
+		// These end with the test, whose end removes the directory.
+		detached = `setsid sh -c 'while [ -d "$JOB_DIR" ]; do sleep 0.1; done'`
+		answers  = `while read -r line; do id=${line#*'"id":"'}; echo "{\"id\":\"${id%%'"'*}\"}" >"$HARK_RESULT"; done`
+	)
+	t.Setenv("JOB_DIR", t.TempDir())
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	c.createConfigMap("b", "1")
 
 	for _, tc := range []struct {
-		script, lang   string
-		code, warnings int
+		flag, script string
+		code         int
+		namesRecipe  bool
 	}{
-		{"sleep 600 &", "en", cmdutil.ExitDone, 1},
-		{"sleep 600 &", "zh", cmdutil.ExitDone, 1},
-		{"sleep 0 & wait", "en", cmdutil.ExitDone, 0},
-		{"sleep 600 >/dev/null 2>&1 &", "en", cmdutil.ExitDone, 0},
-		{"sleep 600 & exit 1", "en", cmdutil.ExitError, 0},
+		{"--lang=en", "sleep 600 &", cmdutil.ExitError, true},
+		{"--lang=zh", "sleep 600 >/dev/null 2>&1 &", cmdutil.ExitError, true},
+		{"--lang=en", detached + " &", cmdutil.ExitError, true},
+		{"--lang=en", detached + " >/dev/null 2>&1 &", cmdutil.ExitDone, false},
+		{"--lang=en", "sleep 0 & wait", cmdutil.ExitDone, false},
+		{"--lang=en", `sleep 600 >/dev/null 2>&1 & trap "kill $!" EXIT`, cmdutil.ExitDone, false},
+		{"--lang=en", "sleep 600 >/dev/null 2>&1 & exit 1", cmdutil.ExitError, false},
+		{"--stream", "sleep 600 >/dev/null 2>&1 & " + answers, cmdutil.ExitError, true},
+		{"--stream", detached + " & " + answers, cmdutil.ExitError, true},
+		{"--stream", `sleep 600 & trap "kill $!" EXIT; ` + answers, cmdutil.ExitDone, false},
 	} {
-		hark := c.run("configmaps", "--once", "--max-tries", "1", "--workers", "2", "--lang", tc.lang,
-			"--", "sh", "-c", tc.script)
+		hark := start(t, nil, "hark", "run", "configmaps", "--kubeconfig", c.kubeconfig,
+			"--once", "--max-tries", "1", tc.flag, "--", "sh", "-c", tc.script)
 		code := hark.exit()
 
 		said := hark.err.String()
-		namesWait := strings.Contains(said, `"wait"`)
-		if code != tc.code || strings.Count(said, setsidRecipe(t)) != tc.warnings || namesWait != (tc.warnings > 0) {
-			t.Errorf("%s: exit %d; want %d, and %d warnings\n%s", tc.script, code, tc.code, tc.warnings, said)
+		namesRecipe := strings.Contains(said, setsidRecipe(t)) && strings.Contains(said, `"wait"`)
+		if code != tc.code || namesRecipe != tc.namesRecipe {
+			t.Errorf("%s: exit %d; want %d, and the recipe: %t\n%s", tc.script, code, tc.code, tc.namesRecipe, said)
+		}
+	}
+}
+
+func TestFinalizer_staysIfTheCleanupLosesItsJobOrItsAnswer(t *testing.T) {
+	testenv.NeedsPrograms(t, "sh", "sleep")
+	c := newFinalizerCluster(t)
+	c.once(finalizerFlag, "", cmdutil.ExitDone, 1)
+	c.do(c.Delete(t.Context(), c.node()))
+
+	for script, want := range map[string]string{
+		"sleep 600 >/dev/null 2>&1 &":                   "has left a child process",
+		`false >"$HARK_RESULT"; true`:                   "it is empty",
+		`echo "$(false)" >"$HARK_RESULT"`:               "it is empty",
+		"echo '{\"retry\":true}' >\"$HARK_RESULT\"\r\n": "Unix line ends",
+	} {
+		hark := c.run("nodes", "--once", "--max-tries=1", strings.TrimSpace(finalizerFlag), "--", "sh", "-c", script)
+		code := hark.exit()
+		if code != cmdutil.ExitError || len(c.node().Finalizers) != 1 || !strings.Contains(hark.err.String(), want) {
+			t.Fatalf("%q: exit %d; want 1, the finalizer, and %q\n%s", script, code, want, hark.err)
 		}
 	}
 }

@@ -5,26 +5,46 @@ package root
 import (
 	"bufio"
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 func init() {
 	roles["kubeconfig-path"] = func() { // works with and without --stream
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 			fmt.Printf("<%s>\n", os.Getenv("KUBECONFIG"))
+			answerDone(in.Bytes())
+		}
+	}
+	roles["default-namespace"] = func() { // works with and without --stream
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+			var request struct{ Key struct{ Namespace string } }
+			_ = json.Unmarshal(in.Bytes(), &request)
+			config := must.Get(clientcmd.LoadFromFile(os.Getenv("KUBECONFIG")))
+			context := config.Contexts[config.CurrentContext]
+			fmt.Printf("in %s the default is %s.\n", request.Key.Namespace, context.Namespace)
+
+			if len(os.Args) > 1 {
+				context.Namespace = os.Args[1]
+				_ = clientcmd.WriteToFile(*config, os.Getenv("KUBECONFIG"))
+			}
 			answerDone(in.Bytes())
 		}
 	}
@@ -138,6 +158,38 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 			t.Errorf("%s: the program has namespace %s and %v", flags, namespace, config)
 		}
 		hark.interrupt()
+	}
+}
+
+func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	for _, name := range []string{"a", "b"} {
+		c.do(c.Create(t.Context(), &corev1.Namespace{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"team": "web"}},
+		}))
+		for _, object := range []string{"x", "y"} {
+			c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, Name: object}}))
+		}
+	}
+
+	for args, want := range map[string][2]string{
+		"-n a,b -- PROGRAM":                        {"a", "b"},
+		"-n a,b --stream -- PROGRAM":               {"a", "b"},
+		"-n a,b -- PROGRAM edited":                 {"a", "b"},
+		"-A -- PROGRAM edited":                     {"default", "default"},
+		"-A -n a,b -- PROGRAM":                     {"a", "a"},
+		"--namespace-selector team=web -- PROGRAM": {"default", "default"},
+	} {
+		words := strings.Fields("configmaps --once --workers=1 " + args)
+		words[slices.Index(words, "PROGRAM")] = program(t, "default-namespace")
+		hark := c.run(words...)
+		hark.exit()
+
+		out := hark.out.String()
+		if strings.Count(out, "in a the default is "+want[0]+".") != 2 ||
+			strings.Count(out, "in b the default is "+want[1]+".") != 2 {
+			t.Errorf("%s: want the defaults %v\n%s%s", args, want, out, hark.err)
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/connect"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/internal/testing/logtest"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -36,7 +37,8 @@ type sharing struct {
 	runner     *Runner
 	connection *connect.Flags
 	stderr     *logtest.Buffer
-	path       string // the program's kubeconfig; "" in a dry run
+	file       hook.Kubeconfig // of a program that is running; nil in a dry run
+	path       string          // the program's kubeconfig; "" in a dry run
 }
 
 // share starts to share a connection with the first of authorities and a token.
@@ -50,18 +52,24 @@ func share(t *testing.T, flags Flags, token string) *sharing {
 	s.logIn(ca, token)
 	_, _, err := s.connection.Config()
 	rig.Must(t, err)
-	stop, err := s.runner.ShareConnection(s.connection, "default")
+	stop, err := s.runner.ShareConnection(s.connection, Namespaces{Default: "default"})
 	rig.Must(t, err)
 	t.Cleanup(func() {
 		stop()
 		rig.Must(t, process.RemoveTempDir(env.TempDir))
 	})
 
-	for _, variable := range s.runner.Command.Env {
-		s.path = strings.TrimPrefix(variable, "KUBECONFIG=")
+	if !flags.DryRun {
+		s.file, s.path = s.acquire()
 	}
 	s.awaitPoll()
 	return s
+}
+
+// acquire returns the kubeconfig for another run, and its path.
+func (s *sharing) acquire() (hook.Kubeconfig, string) {
+	file := must.Get(s.runner.kubeconfigs.Acquire("default"))
+	return file, strings.TrimPrefix(file.Env()[0], "KUBECONFIG=")
 }
 
 // logIn overwrites the user's kubeconfig, and waits until the Runner has seen that.
@@ -192,7 +200,56 @@ func TestShareConnection_leavesAFileThatTheProgramHasEdited(t *testing.T) {
 		rig.Must(t, os.WriteFile(s.path, []byte(edited), 0o600))
 
 		s.awaitPoll()
-		rig.Must(t, s.runner.restoreKubeconfig())
+		rig.Must(t, s.file.Prepare("default"))
 		s.expectToken("own")
+	})
+}
+
+// setNamespace does what "kubectl config set-context --current" does.
+func setNamespace(t *testing.T, path, namespace string) {
+	config := must.Get(clientcmd.LoadFromFile(path))
+	rig.Must(t, clientcmd.WriteToFile(*withNamespace(config, namespace), path))
+}
+
+func namespaceIn(path string) string {
+	config := must.Get(clientcmd.LoadFromFile(path))
+	return config.Contexts[config.CurrentContext].Namespace
+}
+
+func TestShareConnection_keepsTheEditOfARunToThatRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, _ := authorities()
+		s := share(t, Flags{}, "one")
+		_, concurrent := s.acquire()
+		setNamespace(t, s.path, "edited")
+
+		s.logIn(ca, "two")
+		time.Sleep(2 * time.Hour)
+		s.expectToken("two")
+		rig.WantEqual(t, namespaceIn(s.path), "edited")
+		rig.WantEqual(t, namespaceIn(concurrent), "default")
+
+		s.file.Release()
+		_, later := s.acquire()
+		rig.WantEqual(t, namespaceIn(later), "default")
+	})
+}
+
+func TestShareConnection_keepsAFileForAJobButLetsNonePileUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, _ := authorities()
+		s := share(t, Flags{}, "one")
+		s.file.Release()
+		s.logIn(ca, "two")
+		s.expectToken("two")
+
+		for i := range 10 {
+			file, path := s.acquire()
+			if i%2 == 1 {
+				setNamespace(t, path, "edited")
+			}
+			file.Release()
+		}
+		rig.WantEqual(t, len(must.Get(os.ReadDir(filepath.Dir(s.path)))), 1)
 	})
 }

@@ -70,12 +70,12 @@ func TestShareConnection_refusesADirectoryOfAnotherUser(t *testing.T) {
 		s := share(t, Flags{}, "one")
 
 		// Only root could give a directory away, so the test changes who hark believes it is.
-		own := s.runner.kubeconfig.firstDir.Sys().(*syscall.Stat_t)
+		own := s.runner.kubeconfigs.(*kubeconfigPool).dir.first.Sys().(*syscall.Stat_t)
 		own.Uid++
 		s.replaceDirectory()
 		s.logIn(ca, "two")
 
-		if err := s.runner.restoreKubeconfig(); err == nil || !strings.Contains(err.Error(), "another user") {
+		if err := s.file.Prepare("default"); err == nil || !strings.Contains(err.Error(), "another user") {
 			t.Errorf("the error before a run is %v; want one about another user", err)
 		}
 		files := must.Get(os.ReadDir(filepath.Dir(s.path)))
@@ -85,7 +85,7 @@ func TestShareConnection_refusesADirectoryOfAnotherUser(t *testing.T) {
 
 		own.Uid--
 		rig.Must(t, os.RemoveAll(filepath.Dir(s.path)))
-		rig.Must(t, s.runner.restoreKubeconfig())
+		rig.Must(t, s.file.Prepare("default"))
 		s.expectToken("two")
 	})
 }
@@ -101,18 +101,18 @@ func (i interruptingInfo) Sys() any {
 	return i.FileInfo.Sys()
 }
 
-func TestKeptFile_isRestoredAlthoughTMPDIRIsEmptiedAgainMeanwhile(t *testing.T) {
+func TestKeptDir_isRestoredAlthoughTMPDIRIsEmptiedAgainMeanwhile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "config")
-	f := must.Get(keepFile(path, []byte("kept")))
+	f := must.Get(keepDir(dir))
 	defer f.close()
 
 	// The check of the owner comes between creating the directory and writing to it.
 	remove := func() { rig.Must(t, os.RemoveAll(dir)) }
-	f.firstDir = interruptingInfo{FileInfo: f.firstDir, interrupt: sync.OnceFunc(remove)}
+	f.first = interruptingInfo{FileInfo: f.first, interrupt: sync.OnceFunc(remove)}
 	remove()
 
-	rig.Must(t, f.restore())
+	rig.Must(t, f.write("config", []byte("kept")))
 	rig.WantEqual(t, string(must.Get(os.ReadFile(path))), "kept")
 }
 

@@ -35,9 +35,9 @@ writes an answer for each to HARK_RESULT. The answer repeats the id of the reque
 hark misses a deletion that happens while no process works. With --finalizer, the object
 stays until the program has handled its DELETED. Leaving the selectors is no deletion.
 
-When a run ends, hark also ends the processes that the run has started. After the first
-Ctrl+C, and at the end of --once, it prints a summary. The exit code is 0 if all objects
-are done, otherwise 1.`,
+A run fails if it leaves a child process that hark has to end. After the first Ctrl+C,
+and at the end of --once, hark prints a summary. The exit code is 0 if all objects are
+done, otherwise 1.`,
 		`为每个变化的对象运行程序。同一对象一次只运行一个，不同对象并行；同时到来的变化
 合并为一次运行。失败后按逐渐变长的间隔重试。加 --max-tries 时，一直失败的对象会被
 搁置，直到它再次变化。新的变化先于已有对象和 resync 运行；各命名空间平分 worker。
@@ -60,8 +60,8 @@ HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"�
 没有进程在工作时发生的删除会被漏掉。加 --finalizer 后，对象会保留到程序处理完它的
 DELETED 为止。对象不再匹配选择器不算删除。
 
-运行结束时，它启动的进程也会一并结束。第一次按 Ctrl+C 后，或 --once 完成时，输出汇总；
-全部对象都已完成则退出码为 0，否则为 1。`)
+程序退出后如果还留有子进程，hark 会终止它们，本次运行算作失败。第一次按 Ctrl+C 后，
+或 --once 完成时，输出汇总；全部对象都已完成则退出码为 0，否则为 1。`)
 
 	RunExamples = message(`# Print what would run, and why
 {command} run deployments -A --dry-run -- ./check.sh

@@ -94,6 +94,7 @@ func (c *clusterSource) followOptions() follow.Options {
 	}
 	options.AllowStale = c.flags.allowStale
 	options.OnStale = c.printStale
+	options.OnSkipped = func() { c.hasSkippedObject.Store(true) }
 	options.SkipForbiddenNamespaces = c.skipsForbiddenNamespaces
 
 	options.Scopes = follow.NewScopes(options, follow.ScopeOptions{

@@ -1,0 +1,37 @@
+package hook
+
+// Kubeconfigs gives each process of a program a kubeconfig of its own, so that a
+// "kubectl config" in one run cannot redirect the writes of another. It must be
+// safe for concurrent use.
+type Kubeconfigs interface {
+	// Acquire returns a kubeconfig that is prepared for an object in a namespace.
+	// That is "" for a cluster-scoped object.
+	Acquire(namespace string) (Kubeconfig, error)
+}
+
+// Kubeconfig is a file that belongs to one process, until Release is called.
+type Kubeconfig interface {
+	// Env returns the environment variables that name the file.
+	Env() []string
+
+	// Prepare readies the file for the next object of the same process.
+	Prepare(namespace string) error
+
+	// Release is called when the process has ended.
+	Release()
+}
+
+// acquireKubeconfig is like Kubeconfigs.Acquire, but from may be nil.
+func acquireKubeconfig(from Kubeconfigs, namespace string) (Kubeconfig, error) {
+	if from == nil {
+		return noKubeconfig{}, nil
+	}
+	return from.Acquire(namespace)
+}
+
+// noKubeconfig leaves a program with the KUBECONFIG of its Command.
+type noKubeconfig struct{}
+
+func (noKubeconfig) Env() []string        { return nil }
+func (noKubeconfig) Prepare(string) error { return nil }
+func (noKubeconfig) Release()             {}

@@ -1,0 +1,259 @@
+package runner
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// Namespaces decides the default namespace in the kubeconfig of a run.
+type Namespaces struct {
+	// Named holds the namespaces that hark watches by name. For an object in one of
+	// them, that one is the default.
+	Named []string
+
+	// Default is the default for all other objects.
+	Default string
+}
+
+// defaultFor returns the default namespace of a run for an object in a namespace.
+func (n Namespaces) defaultFor(namespace string) string {
+	if namespace != "" && slices.Contains(n.Named, namespace) {
+		return namespace
+	}
+	return n.Default
+}
+
+// kubeconfigPool implements hook.Kubeconfigs. It is safe for concurrent use.
+//
+// A file stays after its run, because a job that was started with setsid may still
+// need it. So that the files do not pile up, a later run with the same default
+// namespace gets it again, unless somebody has edited it. There are thus at most as
+// many files as workers for each default namespace.
+type kubeconfigPool struct {
+	env        *cmdutil.Env
+	namespaces Namespaces
+
+	mu       sync.Mutex // guards the fields below, and those of the files
+	dir      *keptDir
+	config   *api.Config // the newest connection, even if it could not be written
+	files    []*kubeconfigFile
+	isClosed bool
+}
+
+// kubeconfigFile implements hook.Kubeconfig.
+type kubeconfigFile struct {
+	pool *kubeconfigPool
+	name string // in the pool's directory
+	path string
+
+	namespace string // the default namespace that hark has chosen
+	isInUse   bool
+
+	// written is the pool's config at the last successful write. The pool
+	// replaces its config only by a different one, so the pointers can be compared.
+	written *api.Config
+}
+
+// Acquire implements hook.Kubeconfigs.
+func (p *kubeconfigPool) Acquire(namespace string) (hook.Kubeconfig, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	namespace = p.namespaces.defaultFor(namespace)
+	f := p.findIdle(namespace)
+	if f == nil {
+		name := rand.Text()
+		f = &kubeconfigFile{pool: p, name: name, path: filepath.Join(p.dir.path, name)}
+		if err := f.write(namespace); err != nil {
+			return nil, p.explain(err)
+		}
+		p.files = append(p.files, f)
+	}
+	f.isInUse = true
+	return f, nil
+}
+
+// findIdle returns an unused file that nobody has edited, or nil. It
+// removes those that it finds to be edited. The caller holds mu.
+func (p *kubeconfigPool) findIdle(namespace string) *kubeconfigFile {
+	for i, f := range slices.Backward(p.files) {
+		if f.isInUse || f.namespace != namespace {
+			continue
+		}
+
+		// After an error, the file is missing, or has credentials that may still be valid.
+		_ = f.update()
+		if f.isUnedited() {
+			return f
+		}
+		_ = p.dir.root.Remove(f.name) // or else it goes with the directory
+		p.files = slices.Delete(p.files, i, i+1)
+	}
+	return nil
+}
+
+// renew passes a connection on to all files, and restores those that have been
+// removed.
+func (p *kubeconfigPool) renew(config *api.Config) (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if !reflect.DeepEqual(config, p.config) {
+		p.config = config
+	}
+	for _, f := range p.files {
+		if updateErr := f.update(); updateErr != nil {
+			err = updateErr
+		}
+	}
+	return err
+}
+
+// touch makes the files look new, because systems remove old temporary files.
+func (p *kubeconfigPool) touch() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range p.files {
+		_ = p.dir.root.Chtimes(f.name, time.Now(), time.Now()) // renew restores a missing file
+	}
+}
+
+// close ends all writing, so that the directory can be removed for good.
+func (p *kubeconfigPool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isClosed = true
+	p.dir.close()
+}
+
+// explain words an error that fails a run. Without its kubeconfig, a kubectl in the
+// program would use another cluster or user, such as those of the pod.
+func (p *kubeconfigPool) explain(err error) error {
+	return errors.New(p.env.Say(text.KubeconfigFailed, "reason", err.Error()))
+}
+
+// Env implements hook.Kubeconfig.
+func (f *kubeconfigFile) Env() []string { return []string{"KUBECONFIG=" + f.path} }
+
+// Release implements hook.Kubeconfig.
+func (f *kubeconfigFile) Release() {
+	f.pool.mu.Lock()
+	defer f.pool.mu.Unlock()
+	f.isInUse = false
+}
+
+// Prepare implements hook.Kubeconfig.
+func (f *kubeconfigFile) Prepare(namespace string) error {
+	p := f.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	// Credentials that could not be renewed may still be valid.
+	namespace = p.namespaces.defaultFor(namespace)
+	if namespace == f.namespace && p.dir.has(f.name) {
+		return nil
+	}
+
+	// A program of --stream can outlive TMPDIR itself, and may need no kubeconfig.
+	// Outside a pod, there is no other one that it could use by mistake.
+	_, err := os.Stat(filepath.Dir(p.dir.path))
+	if errors.Is(err, fs.ErrNotExist) && p.env.Getenv("KUBERNETES_SERVICE_HOST") == "" {
+		return nil
+	}
+
+	if err := f.write(namespace); err != nil {
+		return p.explain(err)
+	}
+	return nil
+}
+
+// update is like write, but leaves a file alone that is up to date. A needless write
+// could undo a "kubectl config" that the program is just running. The caller holds
+// the pool's mu.
+func (f *kubeconfigFile) update() error {
+	if f.written == f.pool.config && f.pool.dir.has(f.name) {
+		return nil
+	}
+	return f.write(f.namespace)
+}
+
+// write gives the file the pool's connection and a default namespace. It keeps what
+// the program has changed otherwise, including the namespace if hark's choice stays
+// the same. The caller holds the pool's mu.
+func (f *kubeconfigFile) write(namespace string) error {
+	p := f.pool
+	if p.isClosed {
+		return fs.ErrClosed
+	}
+
+	config := withNamespace(p.config, namespace)
+	if edited := f.load(); edited != nil {
+		maps.Copy(edited.Clusters, config.Clusters)
+		maps.Copy(edited.AuthInfos, config.AuthInfos)
+		if namespace != f.namespace {
+			maps.Copy(edited.Contexts, config.Contexts)
+		}
+		config = edited
+	}
+
+	content, err := clientcmd.Write(*config)
+	if err != nil {
+		return err
+	}
+	if err := p.dir.write(f.name, content); err != nil {
+		return err
+	}
+	f.namespace = namespace
+	f.written = p.config
+	return nil
+}
+
+// load returns what the file holds, or nil if it is missing or damaged. The caller
+// holds the pool's mu.
+func (f *kubeconfigFile) load() *api.Config {
+	config, err := clientcmd.Load(f.read())
+	if err != nil || config.CurrentContext == "" {
+		return nil
+	}
+	return config
+}
+
+// read returns the content of the file, or nil if it cannot be read. The caller holds
+// the pool's mu.
+func (f *kubeconfigFile) read() []byte {
+	if !f.pool.dir.isInPlace() {
+		return nil
+	}
+	content, _ := f.pool.dir.root.ReadFile(f.name)
+	return content
+}
+
+// isUnedited reports whether the file holds nothing but what hark has put there. The
+// caller holds the pool's mu.
+func (f *kubeconfigFile) isUnedited() bool {
+	want, err := clientcmd.Write(*withNamespace(f.written, f.namespace))
+	return err == nil && bytes.Equal(f.read(), want)
+}
+
+// withNamespace returns a copy of config whose current context has a namespace.
+func withNamespace(config *api.Config, namespace string) *api.Config {
+	config = config.DeepCopy()
+	config.Contexts[config.CurrentContext].Namespace = namespace
+	return config
+}
