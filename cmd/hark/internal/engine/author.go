@@ -81,6 +81,16 @@ func (m *fieldManager) learnFrom(writers []metav1.ManagedFieldsEntry, certain bo
 	return Foreign
 }
 
+// isCertainlyOwn reports whether author is Own because the change has left a trace
+// in managedFields, and not just because the program was the last to leave one.
+func isCertainlyOwn(cause *telemetry.Cause, author Author) bool {
+	if author != Own {
+		return false
+	}
+	_, certain := cause.Writers()
+	return certain
+}
+
 // ownWriteWindow is how long after the end of a run a change of unknown author
 // is still attributed to that run.
 //

@@ -69,10 +69,14 @@ type instance struct {
 	// those that a failed run has put back.
 	changedBy changeAuthor
 
-	// changedLate is set if a change would have woken the parked object, but came
-	// too late for this process to run it. Engine.Failures then saves a placeholder,
-	// so that the next process does.
+	// changedLate is set if a change has come since the last run began, but too late
+	// for this process to run it. If the object is parked, Engine.Failures then saves
+	// a placeholder, so that the next process does.
 	changedLate bool
+
+	// awaitsFinalizer is set when the key is queued for the finalizer, and cleared when
+	// the patch that adds it has succeeded. object may show that only later.
+	awaitsFinalizer bool
 
 	// removal says how far the program has got with the removal of the object. It
 	// is removalSettled while the object is present.

@@ -176,11 +176,16 @@ func mayContain(o *wire.Object, name string) bool {
 // primary object has not changed, so those filters see it as they would in a
 // first list: as added. With Options.Once, related changes cause no runs.
 func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
-	if len(keys) == 0 || e.options.Once {
+	if len(keys) == 0 {
 		return
 	}
 
 	author := e.manager.learnAuthor(&cause)
+	if e.options.Once {
+		e.noteLateRelatedChange(keys, &cause, isCertainlyOwn(&cause, author))
+		return
+	}
+
 	batch := controller.BatchOf(cause, len(keys))
 	for _, k := range keys {
 		kind, object := e.presentObject(k)
@@ -203,6 +208,17 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 		e.mu.Unlock()
 
 		e.core.DetectFight(k, cause, queueAuthor)
+	}
+}
+
+// noteLateRelatedChange calls mailbox.noteLateChange for the given keys.
+func (e *Engine) noteLateRelatedChange(keys []controller.Key, cause *telemetry.Cause, isOwn bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, k := range keys {
+		if box := e.mailboxes.At(k); box != nil {
+			box.noteLateChange(cause, isOwn)
+		}
 	}
 }
 

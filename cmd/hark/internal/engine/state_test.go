@@ -184,7 +184,12 @@ func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
 		"a change by somebody else":    {delay: time.Second, wakes: true},
 		"a change that --when rejects": {delay: time.Second, fields: map[string]any{"spec": "rejected"}},
 		"a write by the program":       {delay: time.Second, fields: by("hark-run", "2000-01-01T00:00:01Z")},
-		"a change just after the run":  {delay: time.Millisecond},
+		"a change just after the run":  {delay: time.Millisecond, wakes: true},
+		"a change during the run":      {delay: -time.Millisecond, wakes: true},
+		"a write during the run":       {delay: -time.Millisecond, fields: by("hark-run", "2000-01-01T00:00:01Z")},
+		"a change that leaves no trace after a write": {
+			delay: time.Second, fields: by("hark-run", "2000-01-01T00:00:00Z"), wakes: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			options := settings{Once: true, Workers: 2}
@@ -195,6 +200,7 @@ func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := begin(t, options, func(_ context.Context, r *hook.Request) (hook.Result, error) {
 					if r.Key.Name == "a" {
+						time.Sleep(time.Second)
 						return hook.Result{}, &hook.ParkError{Reason: "no"}
 					}
 					time.Sleep(time.Minute)
@@ -203,7 +209,7 @@ func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
 				w.deliver(pods, "a", watch.CauseInitial, by("hark-run", "2000-01-01T00:00:00Z"))
 				w.deliver(pods, "slow", watch.CauseInitial)
 				w.synced()
-				time.Sleep(tc.delay)
+				time.Sleep(time.Second + tc.delay)
 				w.set(pods, "a", tc.fields)
 				w.finished()
 				w.expectRuns(2)
@@ -220,6 +226,43 @@ func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestState_keepsAnObjectParkedWhoseRunHasSeenItsChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{Once: true, Workers: 1}, slowlyParks)
+		w.deliver(pods, "a", watch.CauseInitial)
+		w.deliver(pods, "b", watch.CauseInitial)
+		w.synced()
+		first := w.expectRuns(1)[0].Key.Name
+
+		w.set(pods, map[string]string{"a": "b", "b": "a"}[first])
+		w.finished()
+		if kept := w.engine.Failures(); len(kept) != 2 || slices.ContainsFunc(kept, Failure.onlyRequestsRun) {
+			t.Errorf("kept %+v; want two parked keys", kept)
+		}
+	})
+}
+
+func slowlyParks(context.Context, *hook.Request) (hook.Result, error) {
+	time.Sleep(time.Minute)
+	return hook.Result{}, &hook.ParkError{Reason: "no"}
+}
+
+func TestState_wakesAParkedObjectWhoseRelatedObjectChangedDuringItsRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, follow := newRelating(t, settings{Once: true, Relations: []Relation{Owned}})
+		f.does(slowlyParks)
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		follow()
+		time.Sleep(time.Second)
+
+		f.do(f.server.Create(t.Context(), childOf(f.expectRuns(1)[0], "fix")))
+		f.finished()
+		if kept := f.engine.Failures(); len(kept) != 1 || !kept[0].onlyRequestsRun() {
+			t.Errorf("kept %+v; want a key that runs in the next pass", kept)
+		}
+	})
 }
 
 func TestState_countsNoFailureForAWokenObjectThatLeavesBeforeItsTurn(t *testing.T) {

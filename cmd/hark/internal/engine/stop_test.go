@@ -214,3 +214,30 @@ func (s *stopper) step() {
 		yield()
 	}
 }
+
+func TestStop_countsTheObjectsThatHaveNotGotTheFinalizer(t *testing.T) {
+	for _, once := range []bool{false, true} {
+		for stopAfter, want := range map[time.Duration]int{1500 * time.Millisecond: 3, time.Minute: 0} {
+			synctest.Test(t, func(t *testing.T) {
+				rejectAll := func(_, _ map[string]any) (bool, error) { return false, nil }
+				f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
+				f.world = begin(t, settings{
+					Once: once, Workers: 1, Grace: time.Minute, Finalizer: "example.com/f", When: rejectAll,
+				}, nil)
+				for _, name := range []string{"a", "b", "c", "d", "e"} {
+					f.do(f.server.Create(t.Context(), selectedMap(name)))
+				}
+
+				// The stop lets the second patch finish. The events come too late to matter.
+				f.server.Inject(harktest.Fault{Verb: "patch", Delay: time.Second})
+				f.server.Inject(harktest.Fault{EventDelay: 10 * time.Second})
+				f.addSource()
+				time.Sleep(stopAfter)
+
+				if s := f.end(); s.NotRun != want || s.Clean() != (want == 0) {
+					t.Errorf("once %t, stopped after %v: %+v; want %d not run", once, stopAfter, s, want)
+				}
+			})
+		}
+	}
+}

@@ -28,7 +28,7 @@ type Summary struct {
 	Interrupted int
 
 	// NotRun counts the objects with a change or a cleanup for which the program
-	// has not run yet.
+	// has not run yet, and those that are still to get the finalizer.
 	NotRun int
 
 	// FailingKeys holds the objects that wait for a retry, sorted by key.
@@ -129,6 +129,8 @@ func (e *Engine) summarizeMailboxes(s *Summary) {
 				s.add(box, inst)
 			case e.waitingCleanups[k]:
 				// The key is counted below, with the other waiting cleanups.
+			case inst == box.present && e.owesFinalizer(inst):
+				s.NotRun++
 			default:
 				s.add(box, inst)
 			}
@@ -137,6 +139,12 @@ func (e *Engine) summarizeMailboxes(s *Summary) {
 
 	s.WaitingCleanups = slices.SortedFunc(maps.Keys(waiting), resourcekey.Compare)
 	s.NotRun += len(waiting)
+}
+
+// owesFinalizer reports whether a present object is still to get the finalizer. That
+// is work even if --on and --when reject the object, because it would get no cleanup.
+func (e *Engine) owesFinalizer(inst *instance) bool {
+	return inst.awaitsFinalizer && !inst.object.Deleting() && !e.finalizer.IsCurrent(inst.object)
 }
 
 // add counts an instance, which is one of the objects in box, under the first
