@@ -167,7 +167,7 @@ func (s *shardsChecker) judgeJournal() {
 // mayHaveOutlivedLease reports whether the process was paused in a reconcile
 // for so long that guarantee G15 no longer rules out an overlap.
 func (s *shardsChecker) mayHaveOutlivedLease(r *reconcile) bool {
-	const grace = 5 * time.Second // LeaseDuration minus RenewDeadline
+	const grace = 3 * time.Second // from the end of the work until the Lease expires
 	return slices.ContainsFunc(s.processes[r.process].pauses, func(pause interval) bool {
 		return pause.end.Sub(pause.start) > grace && pause.overlaps(r.interval)
 	})

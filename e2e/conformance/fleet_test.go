@@ -54,7 +54,7 @@ note end
 const fleetObjects = 20
 
 // leaseFlags shorten the failover after a crash. They still leave running
-// programs five seconds to end.
+// programs two seconds to end.
 var leaseFlags = []string{
 	"--leader-elect-lease-duration=10s", "--leader-elect-renew-deadline=5s",
 	"--leader-elect-retry-period=1600ms",

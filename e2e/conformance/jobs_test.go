@@ -69,7 +69,7 @@ func (j jobs) install(script string, replacements ...string) (start func() *jobP
 	joinedLines := strings.ReplaceAll(j.readExample(script), "\\\n#", "")
 	command := regexp.MustCompile(`# hark (manifest .*)`).FindStringSubmatch(joinedLines)[1]
 	args := slices.Insert(strings.Fields(strings.NewReplacer(replacements...).Replace(command)), 1,
-		"--leader-elect-lease-duration=3s", "--leader-elect-renew-deadline=2s",
+		"--leader-elect-lease-duration=4s", "--leader-elect-renew-deadline=2s",
 		"--leader-elect-retry-period=200ms")
 
 	// Pod Security only warns about a Deployment, so warnings must count as

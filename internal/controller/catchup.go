@@ -107,12 +107,7 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 // up to date, and waits until the keys of the changed primary objects are
 // queued.
 func (c *Controller) prepareCachesForTerm(ctx context.Context) error {
-	refresh := (*informer.Informer).CatchUp
-	if isSharded := len(c.grants) > 1; isSharded {
-		// Further shards may follow in a moment, and can share the same requests.
-		refresh = (*informer.Informer).CatchUpTogether
-	}
-	err := c.refreshSources(ctx, c.distinctSources(), refresh)
+	err := c.refreshSources(ctx, c.distinctSources(), c.catchUpMethod())
 
 	c.mu.Lock()
 	c.catchUps.informersDone = time.Now()
@@ -126,6 +121,29 @@ func (c *Controller) prepareCachesForTerm(ctx context.Context) error {
 	// would be reconciled a second time.
 	c.flushScopeChanges(ctx)
 	return flushHandlers(ctx, c.primarySources())
+}
+
+// CatchUp is the catch-up for a leader's work other than reconciles. Afterwards
+// each cache is current, or refuses reads until it is.
+func (c *Controller) CatchUp(ctx context.Context) {
+	// These calls fail only if ctx has ended, or an informer is not running.
+	catchUp := c.catchUpMethod()
+	_ = forEachSource(c.distinctSources(), func(s *Source) error { return catchUp(s.Informer, ctx) })
+
+	// Unlike a reconcile, such work may not need the primary sources at all. So it
+	// waits for a slow one, but not for as long as one fails.
+	ctx, cancel := context.WithTimeout(ctx, failingLimit)
+	defer cancel()
+	_ = waitCaughtUp(ctx, c.primarySources())
+}
+
+// catchUpMethod returns the method of an informer that does step 1 of a catch-up.
+func (c *Controller) catchUpMethod() func(*informer.Informer, context.Context) error {
+	if isSharded := len(c.grants) > 1; isSharded {
+		// Further shards may follow in a moment, and can share the same requests.
+		return (*informer.Informer).CatchUpTogether
+	}
+	return (*informer.Informer).CatchUp
 }
 
 // endCatchUp records the end of the catch-up that began at start. duration

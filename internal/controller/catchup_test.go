@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -22,6 +23,10 @@ const (
 
 // hanging is the delay of a list that outlasts every test.
 const hanging = 24 * time.Hour
+
+// handOverPatience is how long a leader that has worked refuses to hand the only
+// Lease over. A slow secondary kind does not keep it from beginning to work.
+const handOverPatience = time.Minute
 
 // healthyNetwork is a flaky.Interceptor without faults.
 var healthyNetwork = http.RoundTripper.RoundTrip
@@ -73,6 +78,20 @@ func TestCatchUp_endsIfListsAreSlowAtAFailover(t *testing.T) {
 	})
 }
 
+func TestCatchUp_thatIsSlowInAllReplicasRestartsNone(t *testing.T) {
+	forEachLayoutAndResource(t, func(t *testing.T, g *rig.ReplicaGroup, resource string) {
+		var lists rig.ListDelays
+		lists.Set(resource, 45*time.Second)
+		for range 4 {
+			g.Start(lists.Intercept)
+			rig.Settle(4300 * time.Millisecond)
+		}
+
+		g.WantSettledWithin(15 * time.Minute)
+		rig.WantEqual(t, g.Restarts(), 0)
+	})
+}
+
 func TestCatchUp_thatHangsGivesWayToAHealthyReplica(t *testing.T) {
 	forEachLayoutAndResource(t, func(t *testing.T, g *rig.ReplicaGroup, resource string) {
 		var lists rig.ListDelays
@@ -81,20 +100,27 @@ func TestCatchUp_thatHangsGivesWayToAHealthyReplica(t *testing.T) {
 		g.Start(lists.Intercept)
 		rig.Settle(time.Minute)
 
+		limit := 30 * time.Second
+		if strings.HasSuffix(t.Name(), "one_Lease/"+secondary) {
+			limit += handOverPatience
+		}
+
 		// The second failover shows that the first hang has not raised the limit.
 		lists.Set(resource, hanging)
 		for range 2 {
 			rig.Must(t, stopLeader())
 			rig.Settle(time.Second)
 			stopLeader = g.Start(healthyNetwork)
-			g.WantSettledWithin(30 * time.Second)
+			g.WantSettledWithin(limit)
 		}
 	})
 }
 
 func TestCatchUp_noticesAHangSoonAfterALongWaitForASecondaryKind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := rig.NewReplicaGroup(t, rig.New(t), replicas.Options{})
+		// With shards, the hand-over does not end the slow process. Two healthy ones
+		// leave no shard for it.
+		g := rig.NewReplicaGroup(t, rig.New(t), replicas.Options{Shards: 2})
 		var lists rig.ListDelays
 		stopLeader := g.Start(healthyNetwork)
 		rig.Settle(time.Second)
@@ -105,6 +131,7 @@ func TestCatchUp_noticesAHangSoonAfterALongWaitForASecondaryKind(t *testing.T) {
 		rig.Must(t, stopLeader())
 		rig.Settle(time.Second)
 		stopLeader = g.Start(healthyNetwork)
+		g.Start(healthyNetwork)
 		g.WantSettledWithin(30 * time.Second)
 
 		// The limit is now 30 s, and not twice those 100 s.

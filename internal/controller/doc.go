@@ -40,14 +40,13 @@
 //	running   a worker reconciles it. A change makes it queued afterwards, and a
 //	          resync is ignored. Otherwise the result decides: a success makes
 //	          it idle or delayed, a failure delayed or parked, and an
-//	          interruption queued. A success also makes it queued if the Lease
-//	          was lost meanwhile. If a layer has no work for it, it is idle.
+//	          interruption queued. If a layer has no work for it, it is idle.
 //	parked    it has failed for good. It is like idle, but a resync leaves it
 //	          alone, as it does a key that waits for its retry. Of the parked
 //	          keys without an object, all but the newest 1,000 become idle, unless
 //	          they have been woken.
 //	deferred  due while the gate of its term is closed: see Term.deferred. It is
-//	          queued if the term opens again.
+//	          queued when the term opens.
 //
 // A change that a reconcile has made to its own object does not end its backoff:
 // see Options.AuthorOf.
@@ -63,16 +62,13 @@
 //
 // Without Options.Replicas there is one Term. With Options.Replicas, a term
 // begins with a grant: a Lease that is held without a gap. (Package election
-// calls that a term too.) If the Lease is renewed late, and no other process
-// has taken it meanwhile, the same Term goes on under a new grant.
+// calls that a term too.)
 //
 //	catchingUp  The process makes its caches current if it has taken a Lease,
 //	            and queues every key. Then the term is open. It ends if the
 //	            grant ends first.
-//	open        Reconciles start. A lost Lease suspends the term. A stop or a
-//	            hand-over closes it.
-//	suspended   The Lease was not renewed in time. A late renewal opens the term
-//	            again. It ends at a stop, or if another process takes the Lease.
+//	open        Reconciles start. A lost Lease cancels them and ends the term.
+//	            A stop or a hand-over closes it.
 //	closing     The term waits for its running reconciles, and ends. See also
 //	            Term.Finish.
 //

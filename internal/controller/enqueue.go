@@ -13,12 +13,12 @@ import (
 // be dropped, because each term begins by queueing every key.
 
 // ErrNotWorking is returned by Enqueue for a key whose shard this process does
-// not lead or is about to give up, or whose Lease it has not renewed in time.
+// not lead or is about to give up.
 var ErrNotWorking = telemetry.ErrNotWorking
 
 // Enqueue requests a reconcile of a key, now or after a delay. The cause tells
 // observers why; the zero cause tells them nothing. Enqueue returns
-// ErrNotWorking if the key has no term, or its term is suspended or closing.
+// ErrNotWorking if the key has no term, or its term is closing.
 func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	// Options.Lane chooses the group with which the key shares its turns in the
 	// queue. It is the user's code, so it is called before the lock is taken.
@@ -54,18 +54,17 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 		c.noteWakeUp(k)
 	}
 
-	// While the term is not open, a key that is due is kept by the term instead
+	// Until the term opens, a key that is due is kept by the term instead
 	// of the queue. If both had the key, it might run twice when the term opens.
-	mayOpenLater := t.state == catchingUp || t.state == suspended
-	if mayOpenLater && isDueNow(o) {
+	if t.state == catchingUp && isDueNow(o) {
 		t.deferKey(k, o)
 	} else {
 		c.queue.AddWith(k, o)
 	}
 
-	// The key was kept, because a late renewal or Term.Finish may still run it.
-	// The caller cannot count on that, so it gets an error all the same.
-	if t.state == suspended || t.state == closing {
+	// The key was kept, because Term.Finish may still run it. The caller cannot
+	// count on that, so it gets an error all the same.
+	if t.state == closing {
 		return ErrNotWorking
 	}
 	return nil

@@ -9,16 +9,13 @@ import (
 )
 
 // A grant is the Lease of a shard (a subset of the keys) for as long as this
-// process holds it without a gap: from its acquisition or late renewal until
-// its loss or release. The Elector calls lead with each Lease, and lead passes
-// it as a grant to the shard's goroutine, which begins or resumes a Term under
-// it.
+// process holds it without a gap. The Elector calls lead with each Lease, and
+// lead passes it as a grant to the shard's goroutine, which runs a Term under it.
 //
 // Without Options.Replicas there is one grant, which is never lost.
 type grant struct {
 	// lease is the Elector's handle for the Lease, or nil without
-	// Options.Replicas. A membership.Term lasts as long as one grant, whereas a
-	// Term of this package may span several.
+	// Options.Replicas.
 	lease *membership.Term
 	// ctx ends when the Lease is lost, or when giveUp is called.
 	ctx context.Context
@@ -38,6 +35,12 @@ func (g *grant) valid() bool {
 		return true
 	}
 	return g.lease.Valid() && g.ctx.Err() == nil
+}
+
+// beginWork is like valid, and also tells the Elector that this process works. From
+// then on, the loss of its last Lease ends it.
+func (g *grant) beginWork() bool {
+	return g.ctx.Err() == nil && (g.lease == nil || g.lease.BeginWork())
 }
 
 // whyEnded returns why a grant is no longer valid: election.ErrHandedOver if
@@ -82,27 +85,4 @@ func (c *Controller) awaitEndOfGrant(g *grant) (isClean bool) {
 	case <-g.ctx.Done():
 	}
 	return g.ctx.Err() == nil
-}
-
-// awaitNextGrant waits until this process gets a lost Lease back. It returns nil
-// if another process takes the Lease, or if the controller stops.
-func (c *Controller) awaitNextGrant(shard int) *grant {
-	elector := c.options.Replicas
-	for {
-		// Get the channel before the status, so that no change between them is
-		// missed.
-		changed := elector.StatusChanged()
-		status := elector.Status()
-		if holder := status.Leases[shard].Holder; holder != "" && holder != status.Identity {
-			return nil
-		}
-
-		select {
-		case g := <-c.grants[shard]:
-			return g
-		case <-c.stopping:
-			return nil
-		case <-changed:
-		}
-	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -41,10 +40,8 @@ func TestGrant_admitsNoReconcileAfterAnUnnoticedExpiry(t *testing.T) {
 		rig.Settle(time.Second)
 		m.seen.Want(t, "")
 
-		// A late renewal does not queue all keys, so the controller has to remember
-		// the one that it turned away.
-		m.renewLate()
-		m.seen.Want(t, "changed present new")
+		m.acquire()
+		m.seen.Want(t, "changed present new, unchanged present")
 	})
 }
 
@@ -82,44 +79,9 @@ func TestGrant_interruptsAReconcileWithoutFailingItsKey(t *testing.T) {
 		m.seen.Want(t, "a present")
 		causes.Want(t, election.ErrLeaseLost.Error())
 
-		m.renewLate()
+		m.acquire()
 		m.seen.Want(t, "a present")
 	})
-}
-
-// Many loops, such as client-go's ParallelizeUntil, just stop when their context
-// ends. A leader that exited would repeat their work after its restart.
-func TestGrant_repeatsAReconcileThatSucceedsAfterItsEnd(t *testing.T) {
-	for name, delay := range map[string]time.Duration{
-		"before the renewal": 0,
-		"after the renewal":  time.Minute, // the term has stopped waiting for it
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var outcomes rig.Lines
-				m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{
-					work: func(ctx context.Context, _ hark.Key) error {
-						if sleep.For(ctx, 10*time.Second) != nil {
-							time.Sleep(delay)
-						}
-						return nil
-					},
-					hooks: rig.Hooks{Ended: func(_ context.Context, r *telemetry.Reconcile) {
-						outcomes.Add(fmt.Sprint(r.Outcome, " ", r.Err))
-					}},
-				})
-
-				m.acquire().lose()
-				rig.Settle(30 * time.Second)
-				m.seen.Want(t, "a present")
-
-				m.renewLate()
-				rig.Settle(time.Hour)
-				m.seen.Want(t, "a present")
-				outcomes.Want(t, "succeeded <nil>, succeeded <nil>")
-			})
-		})
-	}
 }
 
 // waitForCancellation returns work that fails when its context ends, and adds
@@ -207,7 +169,7 @@ func TestGrant_canBeReleasedAfterAReconcileWasStuckThroughTwoLosses(t *testing.T
 		first := m.acquire()
 		first.lose()
 		rig.Settle(time.Minute) // the controller stops waiting for the reconcile
-		second := m.renewLate()
+		second := m.acquire()
 		second.lose()
 
 		release()

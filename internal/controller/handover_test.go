@@ -177,6 +177,9 @@ func TestTerm_goesToAReplicaThatCanSync(t *testing.T) {
 
 				healthy := startReplica(t, w, shards, "", rig.Idle)
 				rig.Settle(10 * time.Second)
+				if shards == 1 {
+					rig.Settle(handOverPatience)
+				}
 				for _, name := range []string{"a", "b", "c", "d"} {
 					rig.Must(t, w.Create(t.Context(), rig.ConfigMap(name)))
 				}
@@ -324,31 +327,8 @@ func TestTerm_goesToAnotherReplicaIfItsListsHang(t *testing.T) {
 		rig.Settle(time.Second)
 
 		healthy := startReplica(t, w, 1, "", rig.Idle)
-		rig.Settle(25 * time.Second)
+		rig.Settle(handOverPatience + 25*time.Second)
 		stuck.seen.Want(t, "a present") // it reads no Secret
 		healthy.seen.Want(t, "a present")
-	})
-}
-
-// No other process has led in the meantime, so the term resumes without listing
-// its caches again. A list of Secrets would fail here.
-func TestTerm_resumesAfterALateRenewal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
-		r := startReplica(t, w, 1, "", rig.Idle)
-		r.seen.Want(t, "gone present")
-
-		r.cut.Store("secrets")
-		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		rig.Settle(time.Minute)
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
-		rig.Settle(time.Second)
-		r.seen.Want(t, "")
-
-		lift()
-		rig.Settle(10 * time.Second)
-		r.seen.Want(t, "a present, gone absent")
 	})
 }

@@ -304,26 +304,17 @@ func TestStuckReconcile_isLoggedAndEndsRunWithoutReleasingTheLease(t *testing.T)
 	})
 }
 
-func TestStuckReconcile_doesNotStopTheOtherKeysAfterALateRenewal(t *testing.T) {
+func TestStuckReconcile_doesNotStopTheOtherKeysWhenItsLeaseComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("stuck")))
-		release := make(chan struct{})
-		defer close(release)
+		w := rigWithConfigMaps(t, "stuck")
+		hang, _ := hangUntilReleased(t)
+		m := startMember(t, w, memberOptions{work: hang, options: hark.Options[corev1.ConfigMap]{Workers: 2}})
+		m.acquire().lose()
 
-		var s rig.Starts
-		r := startReplica(t, w, 1, "", hark.Options[corev1.ConfigMap]{Reconcile: s.HangUntil(release)})
-
-		// The outage is longer than the renew deadline of 10 s.
-		r.cut.Store("leases")
-		rig.Settle(12 * time.Second)
-		r.cut.Store("")
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("other")))
-		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("stuck", "v", "2")))
+		m.acquire()
 		rig.Settle(20 * time.Second)
-		if names, _ := s.Take(); !slices.Equal(names, []string{"stuck", "other"}) {
-			t.Errorf("reconciles of %v; want stuck once, and other", names)
-		}
+		m.seen.Want(t, "other present, stuck present")
 	})
 }
 

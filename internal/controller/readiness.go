@@ -214,12 +214,9 @@ func failsFor(w informer.WatchStatus, tolerance time.Duration) bool {
 	return w.Reason.Type != watcherr.BadObject && time.Since(w.Failing) >= tolerance
 }
 
-// holdsLease reports whether the controller has a Term whose Lease has not been
-// lost.
+// holdsLease reports whether the controller has a Term.
 func (c *Controller) holdsLease() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.terms, func(t *Term) bool {
-		return t != nil && t.state != suspended
-	})
+	return slices.ContainsFunc(c.terms, func(t *Term) bool { return t != nil })
 }

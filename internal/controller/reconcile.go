@@ -115,16 +115,10 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 
 	result, err := c.options.Reconcile(ctx, r)
 
-	if !g.valid() {
-		// The reconcile may have failed only because it was cancelled, so its error
-		// counts as an interruption and not as a failure of the key.
-		if err != nil {
-			return result, interruptedError(err, g.whyEnded())
-		}
-
-		// Many loops just stop when their context ends, so a success may have left
-		// work undone. A term that resumes would not queue the key by itself.
-		c.enqueueOrDrop(k, telemetry.Cause{}, routine)
+	// The reconcile may have failed only because it was cancelled, so its error
+	// counts as an interruption and not as a failure of the key.
+	if err != nil && !g.valid() {
+		return result, interruptedError(err, g.whyEnded())
 	}
 	return result, c.requeueAfterReads(r, err)
 }
@@ -146,7 +140,7 @@ func (r *Reconcile) MayRunElsewhere() bool {
 
 // stuckLimit is how long a term with a Lease waits for a reconcile whose context
 // has ended. Without a limit, one stuck reconcile would stop all keys of its
-// shard at the next hand-over or late renewal.
+// shard at the next hand-over.
 const stuckLimit = 15 * time.Second
 
 // stopWaitingForReconciles lets the terms end although some of their reconciles

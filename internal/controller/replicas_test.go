@@ -2,6 +2,7 @@ package controller_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/randtest"
@@ -62,6 +64,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		elector *replicas.Elector
 		network *flaky.Network
 		stop    func() error
+		ended   chan struct{} // closed when Run has returned
 	}
 	launch := func() process {
 		network := flaky.New(flaky.Options{
@@ -83,18 +86,32 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 			Replicas:   elector,
 			Logger:     rig.Quiet,
 		})
-		return process{elector, network, rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
+		c := hark.New(manager, hark.Options[corev1.ConfigMap]{
 			Reconcile: r.reconcile,
 			Workers:   4,
 			Queue: hark.QueueOptions{
 				Backoff: workqueue.Backoff{Base: 10 * time.Millisecond, Max: 10 * time.Second},
 			},
-		}))}
+		})
+
+		ended := make(chan struct{})
+		stop := rig.Start(t, rig.RunFunc(func(ctx context.Context) error {
+			defer close(ended)
+			return c.Run(ctx)
+		}))
+		return process{elector, network, stop, ended}
 	}
 
 	processes := make([]process, 2+rng.IntN(1+rng.IntN(maxProcesses-1))) // more often few
 	for i := range processes {
 		processes[i] = launch()
+	}
+	restartEnded := func() {
+		for i, p := range processes {
+			if chans.IsClosed(p.ended) {
+				processes[i] = launch()
+			}
+		}
 	}
 
 	var pending sync.WaitGroup
@@ -108,6 +125,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 		mutate(t, w, rng, fmt.Sprintf("m%d", rng.IntN(20)), n, want)
 		time.Sleep(time.Duration(rng.IntN(1000)) * time.Millisecond)
 
+		restartEnded()
 		i := rng.IntN(len(processes))
 		switch p := processes[i]; rng.IntN(30) {
 		case 0:
@@ -126,6 +144,7 @@ func replicasRunEveryKey(t *testing.T, seed uint64, maxShards, maxProcesses int)
 	}
 
 	pending.Wait()
+	restartEnded()
 	rig.Settle(time.Minute)
 	least, most := shards, 0
 	for _, p := range processes {
@@ -192,14 +211,14 @@ func TestReplicas_workOnlyWhereTheLeaseIs(t *testing.T) {
 		seen.Want(t, "one a true, one b true")
 
 		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		// After the renew deadline of 10 s, nobody may work.
-		rig.Settle(11 * time.Second)
+		// 12 s after the last renewal, nobody may work.
+		rig.Settle(12 * time.Second)
 		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("b")))
 		rig.Settle(time.Second)
 		seen.Want(t, "")
 
-		if stop() == nil {
-			t.Error("the Lease could not be released, and Run does not say so")
+		if err := stop(); !errors.Is(err, replicas.ErrLeaseLost) {
+			t.Errorf("Run = %v; want ErrLeaseLost", err)
 		}
 
 		lift()
@@ -269,55 +288,6 @@ func TestReplicas_serveSeveralControllers(t *testing.T) {
 
 		rig.Settle(10 * time.Second)
 		seen.Want(t, "two Secret")
-	})
-}
-
-// TestReplicas_keepWhatWaitsWhileSuspended deletes an object while its key waits for a worker. Then the
-// process loses the Lease. The key must run when the process has the Lease again.
-func TestReplicas_keepWhatWaitsWhileSuspended(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("gone")))
-		elector, err := replicas.New(w.Client, replicas.Options{
-			Namespace: "default", Name: "x", Logger: rig.Quiet,
-		})
-		rig.Must(t, err)
-
-		var seen rig.Lines
-		manager := w.ManagerWith(hark.ManagerOptions{
-			Namespaces: informer.NamedNamespaces("default"),
-			Replicas:   elector,
-		})
-		rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
-			Workers: 1,
-			Reconcile: func(
-				ctx context.Context, _ *hark.Cache, k hark.Key, m *corev1.ConfigMap,
-			) (hark.Result, error) {
-				seen.Add(fmt.Sprintf("%s %t", k.Name, m != nil))
-				if k.Name == "slow" && len(m.Data) == 0 {
-					<-ctx.Done()
-				}
-				return hark.Result{}, nil
-			},
-		}))
-		rig.Settle(time.Second)
-
-		// The key "slow" occupies the only worker until the Lease is lost.
-		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("slow")))
-		rig.Settle(time.Second)
-		seen.Want(t, "gone true, slow true")
-
-		rig.Must(t, w.Delete(t.Context(), rig.ConfigMap("gone")))
-		rig.Settle(time.Second)
-
-		lift := w.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		rig.Settle(20 * time.Second)
-		seen.Want(t, "")
-
-		rig.Must(t, w.Update(t.Context(), rig.ConfigMap("slow", "is", "quick")))
-		lift()
-		rig.Settle(10 * time.Second)
-		seen.Want(t, "gone false, slow true")
 	})
 }
 

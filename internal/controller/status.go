@@ -198,7 +198,7 @@ func (c *Controller) stateOutsideQueue(k Key) telemetry.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch t := c.termOf(k); {
-	case t == nil, t.state == suspended:
+	case t == nil:
 		return telemetry.Elsewhere
 	case t.state == catchingUp:
 		return telemetry.Queued

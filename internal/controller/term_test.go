@@ -61,8 +61,6 @@ func TestTerm_endsIfItsLeaseEndsBeforeTheCachesAreCurrent(t *testing.T) {
 	})
 }
 
-// The Elector offers to resume the term, but that term never got as far as
-// queueing its keys.
 func TestTerm_beginsAnewIfItsLeaseWasLostBeforeTheCachesWereCurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rigWithConfigMaps(t, "a")
@@ -74,7 +72,7 @@ func TestTerm_beginsAnewIfItsLeaseWasLostBeforeTheCachesWereCurrent(t *testing.T
 		rig.Settle(time.Minute) // longer than the informer's backoff
 		m.seen.Want(t, "")
 
-		m.renewLate()
+		m.acquire()
 		m.seen.Want(t, "a present")
 	})
 }
@@ -90,7 +88,7 @@ func TestTerm_beginsAnewIfItsLeaseWasLostWhileAListenerPrepared(t *testing.T) {
 		terms.Want(t, "cancelled, ended")
 		m.seen.Want(t, "")
 
-		m.renewLate()
+		m.acquire()
 		rig.Settle(terms.preparation)
 		terms.Want(t, "begun")
 		m.seen.Want(t, "a present")
@@ -99,20 +97,16 @@ func TestTerm_beginsAnewIfItsLeaseWasLostWhileAListenerPrepared(t *testing.T) {
 
 // This process has not seen another leader, but there may have been one, and it
 // may have left any key half done.
-func TestTerm_beginsAnewUnlessItsLeaseWasMerelyRenewedLate(t *testing.T) {
+func TestTerm_beginsAnewAfterItsLeaseWasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		terms := &termRecorder{}
 		m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{listener: terms})
 		m.acquire().lose()
-		terms.Want(t, "begun")
+		terms.Want(t, "begun, ended")
 		m.seen.Want(t, "a present")
 
-		m.renewLate().lose()
-		terms.Want(t, "")
-		m.seen.Want(t, "")
-
 		lease := m.acquire()
-		rig.WantEqual(t, terms.All(), []string{"ended", "begun"})
+		terms.Want(t, "begun")
 		m.seen.Want(t, "a present")
 
 		lease.handOver()
@@ -173,37 +167,14 @@ func TestTerm_keepsThePriorityOfAChangeFromBeforeItOpened(t *testing.T) {
 	})
 }
 
-// A process that is cut off cannot tell whether another one has taken over, in
-// which case it will drop the key.
-func TestEnqueue_failsWhileTheTermIsSuspendedButKeepsTheKey(t *testing.T) {
-	for _, delay := range []time.Duration{0, time.Minute} {
-		synctest.Test(t, func(t *testing.T) {
-			m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{})
-			m.acquire().lose()
-			m.seen.Want(t, "a present")
-
-			if err := m.Enqueue(rig.KeyA, delay); !errors.Is(err, hark.ErrNotWorking) {
-				t.Errorf("Enqueue after %v = %v; want %v", delay, err, hark.ErrNotWorking)
-			}
-
-			m.renewLate()
-			rig.Settle(delay)
-			m.seen.Want(t, "a present")
-			rig.Must(t, m.Enqueue(rig.KeyA, delay))
-		})
-	}
-}
-
-func TestTerm_doesNotRunAKeyThatWasForgottenWhileItWasSuspended(t *testing.T) {
+func TestTerm_refusesWorkWhileTheReconcilesOfALostLeaseEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{})
-		m.acquire().lose()
-		m.seen.Want(t, "a present")
-
-		wantStandby(t, m.Controller) // the term keeps the key all the same
-		m.core.Forget(m.core.ObjectKeys()[0])
-		m.renewLate()
-		m.seen.Want(t, "")
+		work, _ := hangUntilReleased(t)
+		m := startMember(t, rigWithConfigMaps(t, "a"), memberOptions{work: work})
+		lease := m.acquire()
+		lease.lose()
+		lease.wantInUse(t, true)
+		wantStandby(t, m.Controller)
 	})
 }
 
@@ -338,7 +309,5 @@ func TestWorksOn_isTrueOnlyWhileReconcilesMayRun(t *testing.T) {
 		rig.Settle(terms.preparation)
 		lease.lose()
 		wantWorksOn("after the loss of the Lease", false)
-		m.renewLate()
-		wantWorksOn("after a late renewal", true)
 	})
 }

@@ -132,15 +132,16 @@ func TestDashboard_countsNoLeaderFromTheLossOfTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		w.server.Inject(harktest.Fault{Resource: "secrets", Code: 403})
-		w.leaderOfTwo(1)
+		w.leaderOfTwo(2)
 
-		w.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
+		// The process goes on, because it keeps the other Lease.
+		w.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Name: "settings-1", Code: 500})
 		rig.Settle(3 * time.Second)
 		if found := w.leaseFindings(); len(found) > 0 {
 			t.Errorf("%+v; want nothing while this process is the leader", found)
 		}
 
-		rig.Settle(27 * time.Second) // the Lease is lost 8 to 10 s after the first failure
+		rig.Settle(29 * time.Second) // the Lease is lost 10 to 12 s after the first failure
 		if found := w.leaseFindings(); len(found) != 1 || found[0].Code != "no-worker" ||
 			time.Since(found[0].Since).Round(5*time.Second) != 20*time.Second {
 			t.Errorf("%+v; want no leader for about 20 s", found)

@@ -18,4 +18,6 @@
 //     interruption, and so may work on its keys.
 //   - A hand-over is the planned end of a term: the members finish their work,
 //     and then the Lease is released.
+//   - A loss is any other end of a term. If the process has worked and has no
+//     other Lease, it must end: see loss.go.
 package election

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,13 +43,14 @@ import (
 
 // replica is one process: an Elector, its network, and workers that always have
 // work. It has the default times: the holder renews its Lease every 2 s and
-// stops working 10 s after the last renewal, and the Lease expires after 15 s.
+// stops working 12 s after the last renewal, and the Lease expires after 15 s.
 type replica struct {
 	*election.Elector
 	membership.Member
 	name    string
 	network *flaky.Network
 	stop    func() error // begins the end of the process and waits for it
+	ended   atomic.Bool  // set when Run has returned
 }
 
 // fleet notes which replicas work, and fails the test when two do so on the same key.
@@ -143,6 +145,12 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	return r
 }
 
+// Run is that of the Elector, and notes its end.
+func (r *replica) Run(ctx context.Context) error {
+	defer r.ended.Store(true)
+	return r.Elector.Run(ctx)
+}
+
 // lead notes a term, and works in it.
 func (f *fleet) lead(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
 	f.mu.Lock()
@@ -153,7 +161,7 @@ func (f *fleet) lead(ctx context.Context, term *membership.Term, r *replica, las
 
 // work runs all keys of the shard again and again, until the term ends.
 func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
-	for term.Valid() {
+	for term.BeginWork() {
 		select {
 		case <-term.Ending():
 			return
@@ -287,54 +295,17 @@ func TestReplicas_replaceAHolderThatIsGone(t *testing.T) {
 		b := f.start("b", time.Second, flaky.Options{})
 		time.Sleep(time.Minute)
 
-		// a stops working at its RenewDeadline.
-		heal := a.network.Cut()
-		time.Sleep(10*time.Second + time.Millisecond)
-		if s := a.Status().Leases[0]; s.Working || s.Reason != "NotRenewed" {
+		// a stops working at most 12 s after its last renewal.
+		defer a.network.Cut()()
+		time.Sleep(12*time.Second + time.Millisecond)
+		if s := a.Status().Leases[0]; s.Working || !a.ended.Load() {
 			t.Errorf("a says %+v", s)
 		}
 
 		// b takes over when the LeaseDuration has passed.
-		time.Sleep(5 * time.Second)
+		time.Sleep(3 * time.Second)
 		if !b.leads() {
 			t.Errorf("b says %+v", b.Status())
-		}
-		if term := f.termsOf("b")[0]; term.Resumed {
-			t.Errorf("the term of b is %+v", term)
-		}
-
-		heal()
-		time.Sleep(10 * time.Second)
-		if s := a.Status().Leases[0]; s.Holder != "b" || s.Working || s.Reason != "" {
-			t.Errorf("a says %+v", s)
-		}
-	})
-}
-
-func TestReplicas_goOnAfterAnOutageOfTheServer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t)
-		a := f.start("a", time.Second, flaky.Options{})
-		time.Sleep(time.Second)
-		f.start("b", time.Second, flaky.Options{})
-		time.Sleep(time.Second)
-
-		// The outage is longer than the RenewDeadline, but ends before the Lease
-		// expires.
-		lift := f.server.Inject(harktest.Fault{Resource: "leases", Code: 503})
-		time.Sleep(11 * time.Second)
-		if a.leads() || a.Status().Leases[0].Reason != "RequestFailed" {
-			t.Errorf("a says %+v", a.Status())
-		}
-
-		lift()
-		time.Sleep(5 * time.Second) // longer than the pause between tries
-		if !a.leads() || a.Status().Leases[0].Reason != "" {
-			t.Errorf("a says %+v", a.Status())
-		}
-		if terms := f.termsOf("a"); len(terms) != 2 ||
-			terms[0].Resumed || terms[0].Valid() || !terms[1].Resumed {
-			t.Errorf("the terms of a are %+v", terms)
 		}
 	})
 }
@@ -374,9 +345,18 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 		replicas[i] = start()
 	}
 
+	restartEnded := func() {
+		for i, r := range replicas {
+			if r.ended.Load() {
+				replicas[i] = start()
+			}
+		}
+	}
+
 	var pending sync.WaitGroup
 	for range 150 {
 		time.Sleep(time.Duration(rng.IntN(8000)) * time.Millisecond)
+		restartEnded()
 		i := rng.IntN(len(replicas))
 		r := replicas[i]
 		switch rng.IntN(5) {
@@ -409,6 +389,7 @@ func neverWorkAtOnce(t *testing.T, seed uint64) {
 	// Once the outages are over, some replica must work again.
 	pending.Wait()
 	time.Sleep(time.Minute)
+	restartEnded()
 	before := 0
 	for _, r := range replicas {
 		before += f.begun(r.name)
@@ -676,14 +657,13 @@ func TestElector_hintsAtTheCredentialsAfterA401(t *testing.T) {
 		rig.Start(t, hark.New(manager, rig.Idle))
 		rig.Settle(time.Minute)
 
-		// The Lease is lost after 10 s, and the cache is stale after 40 s.
+		// The Lease is lost after 12 s.
 		r.Inject(harktest.Fault{Code: http.StatusUnauthorized})
 		r.CloseWatches()
 		rig.Settle(time.Minute)
 		for _, want := range []string{
 			`lease cannot be used.*hint="renew the credentials.*restart`,
 			`lease lost.*hint="renew the credentials.*restart`,
-			`stale.*hint=.*may need a restart`,
 		} {
 			if !regexp.MustCompile(want).MatchString(logged.String()) {
 				t.Errorf("no line matches %s:\n%s", want, logged.String())

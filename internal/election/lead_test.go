@@ -2,8 +2,6 @@ package election_test
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -89,23 +87,6 @@ func TestLead_endsTheWorkOfAShardThatMoves(t *testing.T) {
 	})
 }
 
-func TestLead_worksAgainAfterALostLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		l := startLeader(t, server, 1)
-		ctx := <-l.began
-
-		lift := server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
-		<-ctx.Done()
-		if cause := context.Cause(ctx); !errors.Is(cause, election.ErrLeaseLost) {
-			t.Errorf("the cause is %v; want ErrLeaseLost", cause)
-		}
-
-		lift()
-		<-l.began
-	})
-}
-
 // Such work has started goroutines, which use its context.
 func TestLead_keepsTheContextOfWorkThatHasReturned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -115,14 +96,6 @@ func TestLead_keepsTheContextOfWorkThatHasReturned(t *testing.T) {
 		rig.Settle(time.Minute)
 		rig.Must(t, ctx.Err())
 
-		lift := server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
-		<-ctx.Done()
-		if cause := context.Cause(ctx); !errors.Is(cause, election.ErrLeaseLost) {
-			t.Errorf("the cause is %v; want ErrLeaseLost", cause)
-		}
-
-		lift()
-		ctx = <-first.began
 		second := startLeader(t, server, 1)
 		rig.Settle(time.Minute)
 		rig.Must(t, ctx.Err())

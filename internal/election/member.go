@@ -97,6 +97,16 @@ func (m *member) Leave() {
 
 	// Wait without the lock, which each lead call takes when it ends.
 	m.leadCalls.Wait()
+
+	// What a member remembers goes with it, so a process without members may lead
+	// again like a new one. Another member may have left, but still be working.
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	isWorking := func(s *shard) bool { return s.machine.ActiveWork() > 0 }
+	if len(e.members) == 0 && !slices.ContainsFunc(e.shards, isWorking) {
+		e.hasWorked = false
+		e.balance(time.Now())
+	}
 }
 
 // SetReady implements membership.Member.
@@ -148,12 +158,16 @@ func (e *Elector) notReadyReason() error {
 // the running terms to the members that have become ready. The caller holds mu.
 func (e *Elector) updateReadiness() {
 	if e.stopping {
-		// stopIfUnused has set the readiness with which the Leases are released.
+		// The Leases are released with the readiness that they have now.
 		return
 	}
 
 	now := time.Now()
 	ready := e.notReadyReason() == nil
+	if ready {
+		e.askedSince = time.Time{}
+	}
+
 	partlyReady := e.hasReadyMember()
 	for _, s := range e.shards {
 		s.machine.SetReady(ready)

@@ -2,7 +2,6 @@ package election_test
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -64,7 +63,7 @@ func TestJoin_getsTheRunningTermsWhenReadyAndDisturbsNothing(t *testing.T) {
 
 		// Once the guest has been ready, its problems count for the whole process.
 		g.SetReady(errNoCache)
-		time.Sleep(10 * time.Second)
+		time.Sleep(patience + 10*time.Second)
 		f.wantShare(a, 0)
 	})
 }
@@ -98,7 +97,7 @@ func TestReplicas_takeAFreeLeaseLateIfOnlySomeMembersAreReady(t *testing.T) {
 		f.wantShare(b, f.shards)
 
 		c.SetReady(nil)
-		time.Sleep(10 * time.Second)
+		time.Sleep(patience + 10*time.Second)
 		f.wantShare(c, f.shards)
 	})
 }
@@ -223,44 +222,4 @@ func TestLetExpire_outlastsItsMember(t *testing.T) {
 			f.wantTerms("a", 2)
 		})
 	}
-}
-
-func TestTerm_isNotResumedForAMemberThatMissedTheLastOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t)
-		a := f.add("a", nil)
-		g := f.join(a, time.Second)
-		g.SetReady(nil)
-		b := f.add("b", nil)
-
-		// The Lease goes to b and comes back. The guest is not ready, so it misses
-		// this second term of a.
-		g.SetReady(errNoCache)
-		time.Sleep(10 * time.Second)
-		f.wantShare(b, 1)
-		if err := b.stop(); err != nil {
-			t.Error(err)
-		}
-		time.Sleep(10 * time.Second)
-
-		// An outage beyond the RenewDeadline ends that term. Both members get the
-		// third.
-		heal := a.network.Cut()
-		time.Sleep(11 * time.Second)
-		g.SetReady(nil)
-		heal()
-		time.Sleep(15 * time.Second)
-
-		resumed := func(name string) (all []bool) {
-			for _, term := range f.termsOf(name) {
-				all = append(all, term.Resumed)
-			}
-			return all
-		}
-		if !slices.Equal(resumed("a"), []bool{false, false, true}) ||
-			!slices.Equal(resumed(g.name), []bool{false, false}) {
-			t.Errorf("Resumed is %v for the member that had all terms, and %v for the other",
-				resumed("a"), resumed(g.name))
-		}
-	})
 }

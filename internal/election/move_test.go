@@ -51,13 +51,8 @@ func TestStatus_givesEachProcessTheSameReasonForAMove(t *testing.T) {
 
 			began = time.Now()
 			cause(a)
-			time.Sleep(25 * time.Second)
+			time.Sleep(patience + 10*time.Second)
 			f.wantMovesFrom("a", began, reason, b, c)
-
-			time.Sleep(time.Minute)
-			if reason != membership.MoveReleased && f.shards == 1 {
-				f.wantMovesFrom("a", began, reason, a)
-			}
 		})
 	}
 }
@@ -131,9 +126,8 @@ func TestStatus_datesAMissedMoveByTheLease(t *testing.T) {
 				time.Sleep(time.Minute)
 
 				want := f.lease().Spec.AcquireTime.Time
-				for _, r := range []*replica{a, b, c} {
-					isStopped := r == a && name == "released"
-					if move := r.lastMove(); !isStopped && move.Time.Sub(want).Abs() > time.Millisecond {
+				for _, r := range []*replica{b, c} {
+					if move := r.lastMove(); move.Time.Sub(want).Abs() > time.Millisecond {
 						t.Errorf("%s has seen %+v; want the time %v", r.name, move, want)
 					}
 				}
@@ -182,10 +176,8 @@ func TestStatus_boundsTheTimeOfAMoveByWhatItHasSeen(t *testing.T) {
 				f.setHolder("b", test.acquired(f.lease().Spec.AcquireTime))
 				time.Sleep(cutOff/2 + 5*time.Second)
 
-				for _, r := range []*replica{a, standby} {
-					if move := r.lastMove(); move.To != "b" || move.Time.Sub(want).Abs() > 2*time.Second {
-						t.Errorf("%s has seen %+v; want a move to b at about %v", r.name, move, want)
-					}
+				if move := standby.lastMove(); move.To != "b" || move.Time.Sub(want).Abs() > 2*time.Second {
+					t.Errorf("%+v; want a move to b at about %v", move, want)
 				}
 			})
 		})

@@ -44,14 +44,14 @@ func TestTerm_isInvalidRightAfterAPause(t *testing.T) {
 		}
 		term := <-terms
 
-		time.Sleep(e.options.RenewDeadline - time.Millisecond)
+		time.Sleep(12*time.Second - time.Millisecond)
 		if !term.Valid() {
-			t.Fatal("the term is invalid before RenewDeadline")
+			t.Fatal("the term is invalid before its deadline")
 		}
 
 		time.Sleep(2 * time.Millisecond)
 		if term.Valid() {
-			t.Fatal("the term is valid after RenewDeadline")
+			t.Fatal("the term is valid after its deadline")
 		}
 		if cause := <-causes; !errors.Is(cause, ErrLeaseLost) {
 			t.Errorf("the context ended with %v", cause)

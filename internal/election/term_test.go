@@ -15,11 +15,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/go-logr/logr"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/leaderelection"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"k8s.io/client-go/util/flowcontrol"
+	"k8s.io/klog/v2"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
@@ -79,10 +81,10 @@ func (f *fleet) elect(lease string, requestTimeout time.Duration) (leads *atomic
 	}
 
 	leads = new(atomic.Bool)
-	go leaderelection.RunOrDie(f.t.Context(), leaderelection.LeaderElectionConfig{
+	go leaderelection.RunOrDie(klog.NewContext(f.t.Context(), logr.Discard()), leaderelection.LeaderElectionConfig{
 		Lock:          lock,
 		LeaseDuration: 15 * time.Second,
-		RenewDeadline: 10 * time.Second,
+		RenewDeadline: 10*time.Second - time.Millisecond, // in real time, no request at the deadline succeeds
 		RetryPeriod:   2 * time.Second,
 		Callbacks: leaderelection.LeaderCallbacks{
 			OnStartedLeading: func(context.Context) { leads.Store(true) },
@@ -132,12 +134,10 @@ func TestReplicas_handOverToAReadyProcess(t *testing.T) {
 			f.shards += more
 			b := f.add("b", nil)
 			time.Sleep(time.Duration(more) * 25 * time.Second)
-			f.wantShare(b, f.shards)
-			for _, term := range f.termsOf("b") {
-				if term.Resumed {
-					t.Errorf("the term of b is %+v", term)
-				}
+			if f.shards-more == 1 {
+				time.Sleep(patience)
 			}
+			f.wantShare(b, f.shards)
 		})
 	}
 }
@@ -202,10 +202,9 @@ func TestTerm_staysValidDuringALongHandOver(t *testing.T) {
 }
 
 func TestReplicas_workOnASlowServer(t *testing.T) {
-	for _, ms := range []time.Duration{1500, 2500, 4000, 4900, 6000, 9000} {
+	for _, ms := range []time.Duration{1500, 2500, 4000, 4900, 5900} {
 		slow := harktest.Fault{Resource: "leases", Delay: ms * time.Millisecond}
 		withShards(t, fmt.Sprint("keep ", slow.Delay), func(t *testing.T, f *fleet) {
-			usual, patient := f.elect("usual", 5*time.Second), f.elect("patient", time.Hour)
 			a, _ := f.add("a", nil), f.add("b", nil)
 			terms := func() int { return len(f.termsOf("a")) + len(f.termsOf("b")) }
 			holders := func() (holders []string) {
@@ -221,13 +220,8 @@ func TestReplicas_workOnASlowServer(t *testing.T) {
 			lift()
 			time.Sleep(20 * time.Second)
 
-			t.Logf("%d interruptions; client-go leads: %t, without a timeout: %t",
-				terms()-n, usual.Load(), patient.Load())
-
-			// The holders must stay the same. Their terms may be interrupted only if
-			// client-go, with its usual timeout, loses its Lease too.
-			if usual.Load() && terms() != n || !slices.Equal(holders(), before) {
-				t.Errorf("the holders were %v and are %v", before, holders())
+			if terms() != n || !slices.Equal(holders(), before) {
+				t.Errorf("%d new terms; the holders were %v and are %v", terms()-n, before, holders())
 			}
 		})
 
@@ -270,11 +264,10 @@ func TestReplicas_doNotWaitForTheLog(t *testing.T) {
 		f.logger = slog.New(slog.NewTextHandler(blocked, nil))
 		a := f.add("a", nil)
 
-		heal := a.network.Cut()
-		time.Sleep(11 * time.Second)
-		f.wantShare(a, 0)
-
-		heal()
+		// The failures are logged.
+		lift := f.server.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		time.Sleep(5 * time.Second)
+		lift()
 		time.Sleep(30 * time.Second)
 		f.wantShare(a, f.shards)
 

@@ -28,9 +28,8 @@ import (
 )
 
 // ErrNotWorking means that a key cannot be queued, because this process is not
-// the leader for it, or has not renewed its Lease in time. The error of
-// Controller.Requeue may wrap it, but never with a foreign queue, whose election
-// Hark does not run.
+// the leader for it. The error of Controller.Requeue may wrap it, but never with a
+// foreign queue, whose election Hark does not run.
 var ErrNotWorking = errors.New("this process does not work on the key")
 
 // Observer observes controllers. One Observer may serve several of them.

@@ -65,7 +65,7 @@ func TestDocs_showOnlyCodeThatIsCompiled(t *testing.T) {
 	for _, file := range []string{
 		"example_test.go", "docs_test.go", "examples/pods/main.go", "examples/fleet/controller.go",
 		"examples/fleet/types.go", "clientgo/example_test.go", "controllerruntime/harkctrl/example_test.go",
-		"examples/fleet/check_test.go", "examples/operator/check_test.go", "replicas/exit_test.go",
+		"examples/fleet/check_test.go", "examples/operator/check_test.go",
 		"controllerruntime/internal/check/check_test.go",
 		"controllerruntime/example/internal/controller/check_test.go", "harktest/check_test.go",
 	} {

@@ -55,7 +55,6 @@ func TestCleanup_isRepeatedIfItReturnsNilAfterItsTimeout(t *testing.T) {
 
 func TestCleanup_isRepeatedIfItReturnsNilAfterTheLeaseWasLost(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.options.Queue.MaxTries = 1 // the interruption must not count as a try
 		f.cleanUpInSteps()
 		rig.Start(t, hark.New(rig.ElectedManager(t, f.Rig, informer.Namespaces{}), f.options))
 		f.want("reconcile true", rig.Finalizer)
@@ -65,7 +64,9 @@ func TestCleanup_isRepeatedIfItReturnsNilAfterTheLeaseWasLost(t *testing.T) {
 		rig.Settle(15 * time.Second)
 		f.calls.Want(t, "cut short")
 
+		// The finalizer has stayed for the next process.
 		lift()
+		rig.Start(t, hark.New(rig.ElectedManager(t, f.Rig, informer.Namespaces{}), f.options))
 		f.want("complete", "gone")
 	})
 }

@@ -138,7 +138,6 @@ const texts = {
   'move.NotReady': ['the caches of its holder were not synced', '原持有者的缓存没有同步'],
   'move.Balanced': ['the processes share the shards evenly', '各进程重新均分分片'],
   'move.Expired': ['its holder did not renew it in time', '原持有者没有按时续期'],
-  'move.Resumed': ['it had lost the Lease, and has renewed it', '它一度失去 Lease，现已续期成功'],
   'move.Unknown': ['this process did not see why', '本进程没有观察到原因'],
   'all-stuck.heading': [
     '{controllers}: all workers are stuck; none has finished for {age}',

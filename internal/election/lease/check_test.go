@@ -276,7 +276,7 @@ func (p *process) send(now time.Time, with mutation) bool {
 	m.record.Layout = layout
 	m.runs = runs
 
-	if m.notReady && !m.IsRecordedHolder() && p.call.request.Action > Read {
+	if m.notReady && !m.IsRecordedHolder() && !m.HoldsLease(now) && p.call.request.Action > Read {
 		panic("a process that is not ready writes to a Lease that it does not hold")
 	}
 	return p.call.request.Action != None

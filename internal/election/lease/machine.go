@@ -49,7 +49,8 @@ type Machine struct {
 	// The requests of this process.
 
 	// mustRead is set at the start and after a failed write, when the state of
-	// the Lease is unknown. Nothing is written until a record arrives.
+	// the Lease is unknown. Until a record arrives, nothing is written except
+	// renewals.
 	mustRead bool
 
 	// pending is the write whose result is not known yet, if there is one.
@@ -202,7 +203,10 @@ func (m *Machine) EndWork() { m.runs-- }
 // Drain gives the Lease up: no further run may begin, and the Lease is released
 // when the last run has ended. Until Resume, the machine does not take the
 // Lease either.
-func (m *Machine) Drain() { m.draining = true }
+func (m *Machine) Drain() {
+	m.draining = true
+	m.dropDeletedIfDraining()
+}
 
 // Resume ends Drain: this process may take the Lease and begin runs again.
 func (m *Machine) Resume() { m.draining = false }

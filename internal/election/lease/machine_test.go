@@ -118,8 +118,8 @@ func TestMachine_waitsForTheHolderOfADeletedLease(t *testing.T) {
 	}
 
 	a.HandleWatchEvent(at(3), gone)
-	if a.HoldsLease(at(3)) {
-		t.Error("a holds a Lease that does not exist")
+	if a.HoldsUntil() != at(10) {
+		t.Errorf("the deletion changes the deadline of a: %v", a.HoldsUntil())
 	}
 	if request, _ := a.nextWatched(at(3)); request.Action != Acquire || !request.Record.Missing {
 		t.Errorf("a does not create it again: %v", request)
@@ -289,18 +289,27 @@ func TestMachine_releasesAfterTheLastRun(t *testing.T) {
 	}
 }
 
-func TestTimes_checkRejectsInvalidTimes(t *testing.T) {
-	if err := times.Check(); err != nil {
-		t.Error(err)
+func TestMachine_repeatsAFailedRenewalWithoutAnAnswerToItsRead(t *testing.T) {
+	m, _ := holder(t)
+	m.nextWatched(at(2))
+	m.HandleFailure(m.pending)
+	if request, _ := m.nextWatched(at(2)); request.Action != Read {
+		t.Errorf("got request %v; want a read", request)
 	}
-	for _, bad := range []Times{
-		{},
-		{Duration: 15 * time.Second, Deadline: 5 * time.Second, Retry: 2 * time.Second},
-		{Duration: 11 * time.Second, Deadline: 10 * time.Second, Retry: 2 * time.Second},
-	} {
-		if bad.Check() == nil {
-			t.Errorf("Check accepts %+v", bad)
-		}
+
+	acquire(t, &m, at(3), at(3))
+	if m.HoldsUntil() != at(13) {
+		t.Errorf("holds until %v", m.HoldsUntil())
+	}
+}
+
+func TestMachine_doesNotKeepADeletedLeaseThatItGivesUp(t *testing.T) {
+	m, record := holder(t)
+	record.Missing, record.Version = true, record.Version+1
+	m.HandleWatchEvent(at(1), record)
+	m.Drain()
+	if request, _ := m.nextWatched(at(2)); m.HoldsLease(at(2)) || !m.Drained() || request.Action != None {
+		t.Errorf("holds: %t, drained: %t, request: %v", m.HoldsLease(at(2)), m.Drained(), request)
 	}
 }
 

@@ -64,8 +64,8 @@ func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 
 // HandleFailure handles a request that failed or timed out. If it is the write
 // that the machine is waiting for, HandleFailure returns true. That write may
-// still take effect later, so the Lease is read before the next one. The
-// failure of a read or of a superseded write changes nothing.
+// still take effect later, so the Lease is read before any write but a renewal.
+// The failure of a read or of a superseded write changes nothing.
 func (m *Machine) HandleFailure(request Request) bool {
 	if request != m.pending {
 		return false
@@ -137,10 +137,10 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 func (m *Machine) adoptDeletion(now time.Time, version uint64) {
 	old := m.record
 
-	// Deleting a Lease does not stop its holder. If that is this process, it may
-	// create the Lease again at once. Otherwise wait as if the Lease had just
-	// been renewed. A Lease that this process has never seen, or knew to be
-	// missing, starts no new wait.
+	// Deleting a Lease does not stop its holder. If that is this process, it goes
+	// on until its deadline, and creates the Lease again, as client-go does.
+	// Otherwise wait as if the Lease had just been renewed. A Lease that this
+	// process has never seen, or knew to be missing, starts no new wait.
 	switch {
 	case m.HoldsLease(now):
 		m.expiresAfter = 0
@@ -160,7 +160,15 @@ func (m *Machine) adoptDeletion(now time.Time, version uint64) {
 	// that a late watch event does not bring the Lease back.
 	m.record.Missing = true
 	m.record.Version = max(old.Version, version)
-	m.holdsFrom = time.Time{}
+	m.dropDeletedIfDraining()
+}
+
+// dropDeletedIfDraining ends the right to work under a deleted Lease that this
+// process is giving up, and so does not create again.
+func (m *Machine) dropDeletedIfDraining() {
+	if m.draining && m.record.Missing {
+		m.holdsFrom = time.Time{}
+	}
 }
 
 // restartExpiry starts the wait for the Lease to expire again, after a renewal or

@@ -1,9 +1,6 @@
 package lease
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // Times are the durations of the protocol. All processes that share a Lease
 // should use the same ones.
@@ -18,24 +15,8 @@ type Times struct {
 	Deadline time.Duration
 
 	// Retry is the usual time between two attempts to acquire or renew the Lease.
-	// An attempt may take up to Deadline, so several can be in flight.
+	// An attempt may take longer than that, so several can be in flight.
 	Retry time.Duration
-}
-
-// Check returns an error unless the times fit together. The error is for users,
-// so it calls the times by their names in replicas.Options.
-func (t Times) Check() error {
-	switch {
-	case t.Retry <= 0:
-		return fmt.Errorf("RetryPeriod must be positive, not %v", t.Retry)
-	case t.Deadline < 3*t.Retry:
-		return fmt.Errorf("RenewDeadline must be at least three times RetryPeriod, which is %v: it is %v",
-			t.Retry, t.Deadline)
-	case t.Duration < t.Deadline+t.Retry:
-		return fmt.Errorf("LeaseDuration must be at least RenewDeadline and RetryPeriod together, "+
-			"which are %v: it is %v", t.Deadline+t.Retry, t.Duration)
-	}
-	return nil
 }
 
 // elapsed returns the time between from and to by the monotonic clock or by the

@@ -2,6 +2,7 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"path"
@@ -32,6 +33,8 @@ type ReplicaGroup struct {
 	round int
 	// pending has the keys that no reconcile has seen in the current round.
 	pending map[hark.Key]bool
+	// restarts counts the replicas that have ended because they lost a Lease.
+	restarts int
 }
 
 // groupObjects is the number of ConfigMaps, and of their namespaces.
@@ -53,18 +56,55 @@ func NewReplicaGroup(t *testing.T, r Rig, o replicas.Options) *ReplicaGroup {
 }
 
 // Start starts a replica whose requests pass through network. It runs until stop
-// is called or the test ends.
+// is called or the test ends, and is restarted if it loses its Lease.
 func (g *ReplicaGroup) Start(network flaky.Interceptor) (stop func() error) {
 	r := g.rig.Through(network)
+	return Start(g.t, RunFunc(func(ctx context.Context) error {
+		for restarts := 0; ; restarts++ {
+			err := g.run(ctx, r)
+			if !errors.Is(err, replicas.ErrLeaseLost) {
+				return err
+			}
+
+			g.mu.Lock()
+			g.restarts++
+			g.mu.Unlock()
+			if sleep.For(ctx, RestartPause(restarts)) != nil {
+				return err
+			}
+		}
+	}))
+}
+
+// RestartPause returns how long the kubelet takes to restart a container that it
+// has restarted some times before.
+func RestartPause(restarts int) time.Duration {
+	if restarts == 0 {
+		return time.Second
+	}
+	return min(5*time.Second<<min(restarts, 6), 5*time.Minute)
+}
+
+// Restarts returns how often replicas have ended because they lost a Lease.
+func (g *ReplicaGroup) Restarts() int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.restarts
+}
+
+// run runs one process of a replica.
+func (g *ReplicaGroup) run(ctx context.Context, r Rig) error {
 	elector, err := replicas.New(r.Client, g.options)
-	Must(g.t, err)
+	if err != nil {
+		return err
+	}
 
 	manager := r.ManagerWith(hark.ManagerOptions{Replicas: elector})
 	hark.New(manager, hark.Options[corev1.ConfigMap]{
 		Reconcile: g.reconcile,
 		Watches:   []hark.Watch{hark.Owns[corev1.Secret]()},
 	})
-	return Start(g.t, manager)
+	return manager.Run(ctx)
 }
 
 func (g *ReplicaGroup) reconcile(

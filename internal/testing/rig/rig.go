@@ -111,6 +111,12 @@ func Start(t *testing.T, runner interface{ Run(context.Context) error }) (stop f
 	return stop
 }
 
+// RunFunc is a function that Start can run.
+type RunFunc func(context.Context) error
+
+// Run calls f.
+func (f RunFunc) Run(ctx context.Context) error { return f(ctx) }
+
 // Settle lets virtual time pass, and then waits until all other goroutines of
 // the testing/synctest bubble are blocked.
 func Settle(d time.Duration) {

@@ -226,7 +226,7 @@ func (e *Engine) Requeue(k controller.Key) error {
 	cause := controller.CauseWithoutObject(telemetry.ReasonProgram)
 	switch {
 	case !e.worksOn(k), !e.core.WorksOn(k):
-		// Only the controller knows whether the term is suspended.
+		// The controller is the first to know that the Lease is lost.
 		return fmt.Errorf("%s: %w", k, controller.ErrNotWorking)
 	case box == nil:
 		return fmt.Errorf("%s: there is no such object", k)

@@ -10,14 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/support/sleep"
-	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -115,7 +111,7 @@ func TestEngine_runsKeysOfAStoppedProcess(t *testing.T) {
 	})
 }
 
-func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
+func TestEngine_endsItsRunsWithoutTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		w := replica(t, server, settings{MaxTries: 1},
@@ -130,7 +126,7 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 		w.set(pods, "parked")
 		w.expectRuns(2)
 
-		lift := server.Inject(harktest.Fault{Resource: "leases", Code: 503})
+		server.Inject(harktest.Fault{Resource: "leases", Code: 503})
 		time.Sleep(time.Minute)
 		w.set(pods, "late")
 		w.expectRuns(2)
@@ -139,18 +135,10 @@ func TestEngine_suspendsRunsWithoutTheLease(t *testing.T) {
 			last.Outcome != workqueue.Interrupted || !errors.Is(last.Err, election.ErrLeaseLost) {
 			t.Errorf("the runs ended with %+v", ends)
 		}
-
-		w.does(nil)
-		lift()
-		time.Sleep(time.Minute)
-		w.expectRuns(4) // the suspended key and the new one; the term goes on, so the parked key stays parked
-		if s := w.end(); s.Done != 2 || len(s.ParkedKeys) != 1 {
-			t.Errorf("the summary is %+v", s)
-		}
 	})
 }
 
-func TestRequeue_isRefusedWhileTheLeaseIsLate(t *testing.T) {
+func TestRequeue_isRefusedWithoutTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		w := replica(t, server, settings{}, nil)
@@ -158,84 +146,10 @@ func TestRequeue_isRefusedWhileTheLeaseIsLate(t *testing.T) {
 		w.expectRuns(1)
 		k := controller.Key{Resource: "pods", Key: keyOf("a")}
 
-		lift := server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
+		server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
 		time.Sleep(time.Minute)
 		if err := w.engine.Requeue(k); !errors.Is(err, controller.ErrNotWorking) {
 			t.Errorf("Requeue: %v; want ErrNotWorking", err)
-		}
-
-		lift()
-		time.Sleep(time.Minute)
-		w.expectRuns(1)
-		rig.Must(t, w.engine.Requeue(k))
-		w.expectRuns(2)
-	})
-}
-
-// beginParked starts a leader whose program has parked the ConfigMap "a". Later
-// runs take a minute, and so does the response to each patch.
-func beginParked(t *testing.T, s settings) selecting {
-	r := rig.New(t).Through(func(next http.RoundTripper, request *http.Request) (*http.Response, error) {
-		response, err := next.RoundTrip(request)
-		if err != nil || request.Method != http.MethodPatch {
-			return response, err
-		}
-		if err := sleep.For(request.Context(), time.Minute); err != nil {
-			return nil, errors.Join(err, response.Body.Close())
-		}
-		return response, nil
-	})
-
-	s.Replicas = newElector(t, r.Server)
-	s.MaxTries = 1
-	f := selecting{server: r.Server, world: begin(t, s, alwaysFails)}
-	f.do(r.Create(t.Context(), selectedMap("a")))
-	f.addSourceWith(r.Client)
-	time.Sleep(2 * time.Minute)
-	f.expectRuns(1)
-
-	f.does(func(ctx context.Context, _ *hook.Request) (hook.Result, error) {
-		return hook.Result{}, sleep.For(ctx, time.Minute)
-	})
-	return f
-}
-
-// renewLate lets the engine lose its Lease, get it back, and finish its work.
-func (f selecting) renewLate() {
-	lift := f.server.Inject(harktest.Fault{Resource: "leases", Code: http.StatusServiceUnavailable})
-	time.Sleep(15 * time.Second)
-	lift()
-	time.Sleep(5 * time.Minute)
-}
-
-func TestEngine_repeatsTheInterruptedRunOfACorrectedObject(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := beginParked(t, settings{})
-		f.change("a", setData)
-		f.expectRuns(2)
-
-		f.renewLate()
-		f.expectRuns(3)
-		if s := f.end(); s.Done != 1 || !s.Clean() {
-			t.Errorf("the summary is %+v", s)
-		}
-	})
-}
-
-// The correction replaces the whole object, so the finalizer must be added again.
-func TestEngine_runsForACorrectedObjectAfterAnInterruptedPatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := beginParked(t, settings{Finalizer: "example.com/f"})
-		f.change("a", func(m *corev1.ConfigMap) {
-			setData(m)
-			m.Finalizers = nil
-		})
-		f.expectRuns(1)
-
-		f.renewLate()
-		f.expectRuns(2)
-		if s := f.end(); s.Done != 1 || !s.Clean() {
-			t.Errorf("the summary is %+v", s)
 		}
 	})
 }

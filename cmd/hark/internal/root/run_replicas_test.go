@@ -279,20 +279,21 @@ func TestLease_differsBetweenDifferentSelections(t *testing.T) {
 	}
 }
 
-func TestRun_endsRunsWithoutTheLease(t *testing.T) {
+func TestRun_endsItsRunsAndFailsWithoutTheLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--leader-elect",
 		"--leader-elect-lease-duration", "3s", "--leader-elect-renew-deadline", "600ms",
-		"--leader-elect-retry-period", "200ms", "--grace", "50ms", "--", program(t, "endless"))
+		"--leader-elect-retry-period", "200ms", "--grace", "1h", "--", program(t, "endless"))
 	hark.prints("| begun\n")
 
-	lift := c.Inject(harktest.Fault{Resource: "leases", Code: 503, Message: "the store is away"})
+	c.Inject(harktest.Fault{Resource: "leases", Code: 503, Message: "the store is away"})
+	if code := hark.exit(); code != cmdutil.ExitError || strings.Contains(hark.err.String(), "released") {
+		t.Errorf("exit %d; want 1, and no release:\n%s", code, hark.err)
+	}
 	hark.says("configmaps/default/a ADDED: ended after ")
-	hark.says("this process runs nothing: the store is away\n")
-
-	lift()
-	hark.until(hark.out, "a second run", func(out string) bool { return strings.Count(out, "| begun\n") == 2 })
+	hark.says("error: this process has lost its Lease, and must be restarted: default/")
+	hark.says(": it was not renewed in time: the store is away\n")
 }
 
 func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {

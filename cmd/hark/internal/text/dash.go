@@ -122,10 +122,7 @@ var dashStates = map[string]Message{
 	"move.NotReady": message("the caches of its holder were not synced", "原持有者的缓存没有同步"),
 	"move.Balanced": message("the processes share the shards evenly", "各进程重新均分分片"),
 	"move.Expired":  message("its holder did not renew it in time", "原持有者没有按时续期"),
-	"move.Resumed": message(
-		"it had lost the Lease, and has renewed it",
-		"它一度失去 Lease，现已续期成功"),
-	"move.Unknown": message("this process did not see why", "本进程没有观察到原因"),
+	"move.Unknown":  message("this process did not see why", "本进程没有观察到原因"),
 }
 
 // DashState returns the words for a code, and whether the catalogue has them.
