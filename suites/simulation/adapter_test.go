@@ -350,6 +350,8 @@ func permanent(err error) error { return hark.Permanent(err) }
 
 func retryAfter(err error, pause time.Duration) error { return hark.RetryAfter(err, pause) }
 
+func isLeaseLost(err error) bool { return errors.Is(err, replicas.ErrLeaseLost) }
+
 func isNotSynced(err error) bool { return errors.Is(err, hark.ErrNotSynced) }
 
 func isKindMissing(err error) bool { return errors.Is(err, hark.ErrKindMissing) }

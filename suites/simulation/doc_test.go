@@ -34,6 +34,10 @@
 //     faults (cost_test.go).
 //   - A reconcile begins only under a Lease that was renewed in time. Its
 //     context ends when that is no longer so (term_test.go).
+//   - A replica that has worked ends before its last Lease expires, and is
+//     restarted with the kubelet's pauses. No replica ends without such a
+//     reason. Without shards, reconciles give out numbers from their memory, and
+//     none twice (exit_test.go).
 //   - No reconcile reads an older state than an earlier one has handled, on any
 //     replica. So a standby whose watch is late catches up before it works,
 //     unless its cache is stale and AllowStale is set.

@@ -220,10 +220,12 @@ type history struct {
 	entered            map[string]bool      // the namespaces in the scope; only the scenario changes it
 	absences           map[string]*incident // of the namespaces that are outside now
 	incidents          []*incident
-	lastCall           time.Duration  // of any function of the user
-	failedRequests     map[string]int // by replica: failures before or after the user's function
-	calm               bool           // the user's functions do not fail any more
-	isMappingBroken    bool           // each call of the mapping fails
+	lastCall           time.Duration     // of any function of the user
+	failedRequests     map[string]int    // by replica: failures before or after the user's function
+	losses             map[[2]string]int // by replica and Lease: how often it has logged the loss
+	allocated          int               // the numbers that reconciles have given out
+	calm               bool              // the user's functions do not fail any more
+	isMappingBroken    bool              // each call of the mapping fails
 	log                []func() string
 	violations         violations
 }

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -52,10 +53,27 @@ func (f *faultTable) remaining(fault, kind, namespace string) time.Duration {
 // link is the connection of one replica to the server. The kind "" means all requests.
 type link struct {
 	network *flaky.Network
-	faults  faultTable
+	faults  *faultTable
+	// isClosed is set when the process has ended.
+	isClosed atomic.Bool
 }
 
-func newLink() *link { return &link{network: flaky.New(flaky.Options{CancelWrites: true})} }
+func newLink() *link {
+	return &link{network: flaky.New(flaky.Options{CancelWrites: true}), faults: new(faultTable)}
+}
+
+// close breaks the open responses, and refuses all further requests.
+func (l *link) close() {
+	l.isClosed.Store(true)
+	l.cut("")
+}
+
+// reopen returns the link of a restarted process, which has the same faults.
+func (l *link) reopen() *link {
+	next := newLink()
+	next.faults = l.faults
+	return next
+}
 
 func (l *link) inject(fault, kind string, length time.Duration) {
 	l.faults.set(fault, kind, "", length)
@@ -114,7 +132,7 @@ func (l *link) admit(next http.RoundTripper, r *http.Request) (*http.Response, e
 	switch err := sleep(r.Context(), delay); {
 	case err != nil:
 		return nil, err
-	case l.remaining(refused, "") > 0, l.remaining(silent, "") > 0:
+	case l.isClosed.Load(), l.remaining(refused, "") > 0, l.remaining(silent, "") > 0:
 		return nil, errCutOff
 	case l.remaining(throttled, "") > 0 && isHarksOwn(r):
 		return flaky.Throttle(r), nil
