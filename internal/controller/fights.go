@@ -169,7 +169,7 @@ func (f *fights) lazyChangeOf(cause telemetry.Cause) lazyChange {
 		f.lastChange = lazyChange{
 			cause:  cause,
 			hash:   sync.OnceValues(func() (uint64, []string) { return hashOfChange(&cause) }),
-			writer: sync.OnceValue(func() string { return writerOf(&cause) }),
+			writer: sync.OnceValue(cause.Author),
 		}
 	}
 	return f.lastChange
@@ -199,16 +199,6 @@ func (f *fights) status() []telemetry.Fight {
 		all = append(all, fight)
 	}
 	return all
-}
-
-// writerOf returns the field manager that has made a change, or "" unless there
-// is exactly one.
-func writerOf(cause *telemetry.Cause) string {
-	writers, _ := cause.Writers()
-	if len(writers) != 1 {
-		return ""
-	}
-	return writers[0].Manager
 }
 
 // unknownChange is the hash of an event that does not show what changed.

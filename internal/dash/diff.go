@@ -39,8 +39,7 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	// Decode without holding mu, which workers need for every reconcile. Two
 	// requests may thus compare the same versions, which is harmless.
 	shown.Diff = diffVersions(change)
-	writers, _ := change.Writers() // a likely writer is shown too
-	shown.By = keptName(authorOf(change.Kind, writers, shown.Diff))
+	shown.By = keptName(change.Author())
 
 	// Keep the result, and let go of the two versions, which are no longer
 	// needed.

@@ -46,12 +46,13 @@ func updateOf(t *testing.T, encoding wire.Encoding, older, newer apiObject) tele
 	}
 
 	return telemetry.Cause{
-		Reason: telemetry.ReasonWatch,
-		Kind:   &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind(goType.Elem().Name())},
-		Key:    watch.Key{Name: "a"},
-		Type:   watch.EventModified,
-		Old:    encode(older),
-		New:    encode(newer),
+		Reason:   telemetry.ReasonWatch,
+		Received: time.Now(),
+		Kind:     &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind(goType.Elem().Name())},
+		Key:      watch.Key{Name: "a"},
+		Type:     watch.EventModified,
+		Old:      encode(older),
+		New:      encode(newer),
 	}
 }
 
@@ -118,34 +119,6 @@ func TestChanged_allocatesASmallMultipleOfTheObjects(t *testing.T) {
 			size := cause.Old.Size() + cause.New.Size()
 			if allocated := heaptest.Allocated(func() { hooks.Changed(cause) }); allocated > 6*size {
 				t.Errorf("%s in %s: %d bytes are allocated for objects of %d", name, encoding, allocated, size)
-			}
-		}
-	}
-}
-
-func TestWriterOf_namesAWriterWithoutComparingTheObjects(t *testing.T) {
-	pod := func(node string, managers ...string) apiObject {
-		return &corev1.Pod{ObjectMeta: managedBy("{}", managers...), Spec: corev1.PodSpec{NodeName: node}}
-	}
-	large := func(managers ...string) apiObject {
-		return &corev1.ConfigMap{ObjectMeta: managedBy(wideFields(10_000), managers...)}
-	}
-
-	for name, test := range map[string]struct {
-		older, newer apiObject
-		want         string
-	}{
-		"a new manager":                    {pod("n", "a"), pod("n", "a", "b"), "b"},
-		"a new manager of many fields":     {large("a"), large("a", "b"), "b"},
-		"a second write in one second":     {pod("n", "a"), pod("n", "a"), "a"},
-		"the same for an unscheduled pod":  {pod("", "a"), pod("", "a"), "a"},
-		"two entries of one manager":       {pod("n", "a", "a"), pod("n", "a", "a"), "a"},
-		"two managers with the same time":  {pod("n", "a", "b"), pod("n", "a", "b"), ""},
-		"a binding, which leaves no entry": {pod("", "a"), pod("n", "a"), ""},
-	} {
-		for _, encoding := range encodings {
-			if got := writerOf(updateOf(t, encoding, test.older, test.newer)); got != test.want {
-				t.Errorf("%s in %s: %q; want %q", name, encoding, got, test.want)
 			}
 		}
 	}

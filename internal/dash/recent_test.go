@@ -44,7 +44,9 @@ func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return telemetry.Cause{Reason: telemetry.ReasonWatch, Kind: &kube.Kind{}, New: object}
+		return telemetry.Cause{
+			Reason: telemetry.ReasonWatch, Received: time.Now(), Kind: &kube.Kind{}, New: object,
+		}
 	}
 	bot, person := changeBy("bot"), changeBy("person")
 

@@ -3,6 +3,7 @@ package telemetry
 import (
 	"encoding/json"
 	"math"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -16,51 +17,135 @@ import (
 // This file answers two questions about the change in a Cause: who made it, and
 // which fields it affected.
 
-// Writers returns the entries of metadata.managedFields whose managers made the
-// change. It returns none if managedFields do not show them, as for a deletion
-// or a removed field. It decodes the metadata of both objects.
+// Author returns the field manager that has made the change, or "" unless
+// metadata.managedFields prove who that was
+// (https://kubernetes.io/docs/reference/using-api/server-side-apply/). They do
+// not for a deletion, for most removals of a field, for the binding of a pod, or
+// for merged changes of several managers.
 //
-// An entry has the time of its manager's last write, in seconds
-// (https://kubernetes.io/docs/reference/using-api/server-side-apply/). So a
-// second write within the same second may change no entry. Writers then guesses
-// that the entries with the latest time made the change. certain is true only
-// if entries are returned and are not such a guess.
-//
-// Writers is quick enough for an event handler: see maxComparedFields.
-func (c *Cause) Writers() (entries []metav1.ManagedFieldsEntry, certain bool) {
-	return c.writersWithin(maxComparedFields)
+// Author is quick enough for an event handler, because it gives up on large
+// objects and field sets where it would have to compare them.
+func (c *Cause) Author() string {
+	return c.authorWithin(maxComparedFields, maxComparedObject)
 }
 
-// ExactWriters is like Writers, but compares field sets of any size. That costs
-// about as much as decoding both objects into maps, so it is not for event
-// handlers.
-func (c *Cause) ExactWriters() (entries []metav1.ManagedFieldsEntry, certain bool) {
-	return c.writersWithin(math.MaxInt)
+// ExactAuthor is like Author, but compares objects and field sets of any size.
+// That costs about as much as decoding both objects into maps, so it is not for
+// event handlers.
+func (c *Cause) ExactAuthor() string { return c.authorWithin(math.MaxInt, math.MaxInt) }
+
+// HasWriterBesides reports whether managedFields prove that a manager other than
+// the given one has made the change, or one of the merged changes. It is quick
+// enough for an event handler.
+func (c *Cause) HasWriterBesides(manager string) bool {
+	writers := writersBetween(managedFields(c.Old), managedFields(c.New), maxComparedFields)
+	return slices.ContainsFunc(writers, func(w string) bool { return w != manager })
 }
 
-// writersWithin implements Writers. It decodes at most budget bytes of field sets.
-func (c *Cause) writersWithin(budget int) (entries []metav1.ManagedFieldsEntry, certain bool) {
+// A client may send objects and managedFields of any size. Other controllers never
+// compare them, and doing so is slow. None of these limits matters for a single
+// write whose entry has a new time.
+const (
+	// maxComparedFields limits the bytes of field sets that Author compares.
+	maxComparedFields = 16 << 10
+	// maxComparedObject limits the bytes of an object whose versions Author
+	// compares.
+	maxComparedObject = 32 << 10
+	// maxSearchedFields limits the bytes of the field sets in which the owners of
+	// changed fields are looked up. Their paths can be a hundred times as large.
+	maxSearchedFields = 32 << 10
+)
+
+// authorWithin implements Author with the given limits in bytes.
+func (c *Cause) authorWithin(maxFields, maxObject int) string {
 	// A request to delete an object with finalizers only sets its
 	// deletionTimestamp, which no manager owns.
 	isDeletion := c.New == nil || (c.Old != nil && c.Old.Deleting() != c.New.Deleting())
 	if isDeletion {
-		return nil, false
+		return ""
 	}
-	return writersBetween(managedFields(c.Old), managedFields(c.New), budget)
+
+	// A single write was made by the manager whose entry shows it. But if several
+	// are merged, one of the others may have left no trace in the entries.
+	entries := managedFields(c.New)
+	writers := writersBetween(managedFields(c.Old), entries, maxFields)
+	if len(writers) > 1 {
+		return ""
+	}
+	if len(writers) == 1 && c.isOneWrite() {
+		return writers[0]
+	}
+
+	// The time of an entry is in seconds, and that of the scale subresource is
+	// missing. So a write may change no entry, but its manager still owns the
+	// fields that it has changed.
+	if c.Old == nil || max(c.Old.Size(), c.New.Size()) > maxObject {
+		return ""
+	}
+	owner := c.ownerOfChanges(entries)
+	if len(writers) == 1 && writers[0] != owner {
+		return ""
+	}
+	return owner
 }
 
-// maxComparedFields limits the bytes of field sets that one call of Writers
-// decodes. A client may send its own managedFields, with sets of any size. Other
-// controllers never look into them, and decoding them is slow.
-//
-// Only an entry whose fields have changed within the same second counts against
-// the limit. So a writer is recognized at any size if its entry has a new time.
-const maxComparedFields = 16 << 10
+// isOneWrite reports whether the versions of a cause are those before and after
+// a single request. A cause that was inferred afterwards has no time of receipt.
+func (c *Cause) isOneWrite() bool {
+	return c.Reason == ReasonWatch && c.Merged == 0 && !c.Received.IsZero()
+}
 
-// writersBetween is writersWithin for the managedFields of two versions.
-func writersBetween(
-	before, after []metav1.ManagedFieldsEntry, budget int,
-) (entries []metav1.ManagedFieldsEntry, certain bool) {
+// ownerOfChanges returns the manager that owns the fields that an update has
+// changed, or "" if there are several or none. entries are those of c.New.
+func (c *Cause) ownerOfChanges(entries []metav1.ManagedFieldsEntry) (author string) {
+	owners := ownersOf(entries)
+	if owners == nil {
+		return ""
+	}
+
+	for _, change := range diff.Compare(c.DecodeVersions()) {
+		// A field without an owner, such as a removed one, belongs to the same write
+		// as the others if there was only one. The generation always does.
+		owner := owners.Of(change)
+		if owner == "" && (c.isOneWrite() || change.Path == "metadata.generation") {
+			continue
+		}
+		if owner == "" || (author != "" && owner != author) {
+			return ""
+		}
+		author = owner
+	}
+	return author
+}
+
+// ownersOf indexes the fields of the entries. It returns nil if there are no
+// entries, or if their sets exceed maxSearchedFields, because a set that is left
+// out might share a field.
+func ownersOf(entries []metav1.ManagedFieldsEntry) *diff.Owners {
+	size := 0
+	for _, e := range entries {
+		if e.FieldsV1 != nil {
+			size += len(e.FieldsV1.GetRawBytes())
+		}
+	}
+	if size == 0 || size > maxSearchedFields {
+		return nil
+	}
+
+	owners := &diff.Owners{}
+	for _, e := range entries {
+		if e.FieldsV1 != nil {
+			set, _ := e.FieldsV1.MarshalJSON() // an invalid set has no fields
+			owners.Add(e.Manager, set)
+		}
+	}
+	return owners
+}
+
+// writersBetween returns the managers whose entries show that they have written
+// between two versions. It stops at the second one, and compares at most budget
+// bytes of field sets.
+func writersBetween(before, after []metav1.ManagedFieldsEntry, budget int) (managers []string) {
 	byWriter := make(map[writer]metav1.ManagedFieldsEntry, len(before))
 	for _, e := range before {
 		byWriter[writerOf(e)] = e
@@ -69,46 +154,26 @@ func writersBetween(
 	// A manager has written if its entry is new, has another time, or has
 	// gained a field. Losing a field proves nothing, because another manager
 	// may have removed it.
-	var changed []metav1.ManagedFieldsEntry
-	var newest []metav1.ManagedFieldsEntry  // the unchanged entries with the latest time
-	mayHaveLost := len(after) < len(before) // an entry disappears with its last field
 	for _, e := range after {
 		old, known := byWriter[writerOf(e)]
-		if !known || !e.Time.Equal(old.Time) {
-			changed = append(changed, e)
-			continue
+		hasWritten := !known || !e.Time.Equal(old.Time)
+
+		// Sets that are too large take nothing from the budget, so later entries
+		// are still compared.
+		if cost := comparisonCost(old.FieldsV1, e.FieldsV1); !hasWritten && cost <= budget {
+			budget -= cost
+			hasWritten = hasGainedField(old.FieldsV1, e.FieldsV1)
 		}
 
-		// Sets that are too large are only known to differ, which rules out a guess.
-		// They take nothing from the budget, so later entries are still compared.
-		cost := comparisonCost(old.FieldsV1, e.FieldsV1)
-		if cost > budget {
-			mayHaveLost = true
-			continue
+		// A manager has one entry for each subresource that it writes.
+		if hasWritten && !slices.Contains(managers, e.Manager) {
+			managers = append(managers, e.Manager)
 		}
-		budget -= cost
-
-		switch gained, lost := compareFields(old.FieldsV1, e.FieldsV1); {
-		case gained:
-			changed = append(changed, e)
-		case lost:
-			mayHaveLost = true
-		case len(newest) == 0 || newest[0].Time.Before(e.Time):
-			newest = append(newest[:0], e)
-		case e.Time.Equal(newest[0].Time):
-			newest = append(newest, e)
+		if len(managers) > 1 {
+			break
 		}
 	}
-
-	switch {
-	case len(changed) > 0:
-		return changed, true
-	case mayHaveLost:
-		// The removal explains the change, and whoever made it has left no trace.
-		// Naming the newest entries would be a wrong guess.
-		return nil, false
-	}
-	return newest, false
+	return managers
 }
 
 // writer identifies an entry of managedFields.
@@ -140,7 +205,7 @@ func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
 	return metadata.ManagedFields
 }
 
-// comparisonCost returns the number of bytes that compareFields has to decode.
+// comparisonCost returns the number of bytes that hasGainedField has to decode.
 func comparisonCost(before, after *metav1.FieldsV1) int {
 	if before == nil || after == nil || before.Equal(*after) {
 		return 0
@@ -148,14 +213,14 @@ func comparisonCost(before, after *metav1.FieldsV1) int {
 	return len(before.GetRawBytes()) + len(after.GetRawBytes())
 }
 
-// compareFields reports whether a manager has gained a field, and whether it has
-// lost one. Nil has no fields. Both results are false if a set cannot be decoded.
-func compareFields(before, after *metav1.FieldsV1) (gained, lost bool) {
+// hasGainedField reports whether after has a field that before lacks. Nil has no
+// fields. The result is false if a set cannot be decoded.
+func hasGainedField(before, after *metav1.FieldsV1) bool {
 	if before == nil || after == nil {
-		return after != nil, before != nil
+		return after != nil
 	}
 	if before.Equal(*after) {
-		return false, false
+		return false
 	}
 
 	// The bytes may be CBOR, which MarshalJSON converts. If it fails, so does
@@ -165,9 +230,9 @@ func compareFields(before, after *metav1.FieldsV1) (gained, lost bool) {
 
 	var older, newer fieldSet
 	if json.Unmarshal(beforeJSON, &older) != nil || json.Unmarshal(afterJSON, &newer) != nil {
-		return false, false
+		return false
 	}
-	return !older.contains(newer), !newer.contains(older)
+	return !older.contains(newer)
 }
 
 // fieldSet is a decoded metav1.FieldsV1: a tree of the fields that a manager

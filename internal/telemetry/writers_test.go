@@ -35,8 +35,8 @@ func ownedBy(t *testing.T, manager, fields string) *wire.Object {
 }
 
 // When a client removes a field, managedFields shows only that the field's former manager has lost it. That manager may not be
-// the client, so Writers must name nobody.
-func TestWriters_nameTheManagerOfAnAddedFieldButNotOfARemovedOne(t *testing.T) {
+// the client, so Author must name nobody.
+func TestAuthor_namesTheManagerOfAnAddedFieldButNotOfARemovedOne(t *testing.T) {
 	for name, fields := range map[string]struct{ fewer, more string }{
 		"a label":                  {`{"f:labels":{"f:a":{}}}`, `{"f:labels":{"f:a":{},"f:b":{}}}`},
 		"the last label":           {`{"f:labels":{}}`, `{"f:labels":{".":{},"f:a":{}}}`},
@@ -47,12 +47,23 @@ func TestWriters_nameTheManagerOfAnAddedFieldButNotOfARemovedOne(t *testing.T) {
 		},
 	} {
 		fewer, more := ownedBy(t, "owner", fields.fewer), ownedBy(t, "owner", fields.more)
-		if writers, certain := (&telemetry.Cause{Old: fewer, New: more}).Writers(); len(writers) != 1 || !certain {
-			t.Errorf("adding %s: %d writers, certain %t; want the owner for certain", name, len(writers), certain)
+		if author := oneWrite(fewer, more).Author(); author != "owner" {
+			t.Errorf("adding %s: %q; want the owner", name, author)
 		}
-		if writers, _ := (&telemetry.Cause{Old: more, New: fewer}).Writers(); len(writers) != 0 {
-			t.Errorf("removing %s: %s is named; want nobody", name, writers[0].Manager)
+		if author := oneWrite(more, fewer).Author(); author != "" {
+			t.Errorf("removing %s: %s is named; want nobody", name, author)
 		}
+	}
+}
+
+// oneWrite returns the cause for a watch event of a ConfigMap.
+func oneWrite(older, newer *wire.Object) *telemetry.Cause {
+	return &telemetry.Cause{
+		Reason:   telemetry.ReasonWatch,
+		Received: time.Now(),
+		Kind:     &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
+		Old:      older,
+		New:      newer,
 	}
 }
 
@@ -79,14 +90,76 @@ func update(t *testing.T, encoding wire.Encoding, before, after entries) *teleme
 			Data:       map[string]string{"a": value},
 		})
 	}
-	return &telemetry.Cause{
-		Kind: &kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
-		Old:  version(before, "old"),
-		New:  version(after, "new"),
+	return oneWrite(version(before, "old"), version(after, "new"))
+}
+
+// owning returns the entry of a manager that owns some keys of data. The second 0
+// stands for an entry without a time, as that of the scale subresource is.
+func owning(manager string, second int64, keys ...string) metav1.ManagedFieldsEntry {
+	fields := `{"f:data":{"f:` + strings.Join(keys, `":{},"f:`) + `":{}}}`
+	e := metav1.ManagedFieldsEntry{Manager: manager, FieldsV1: metav1.NewFieldsV1(fields)}
+	if second > 0 {
+		e.Time = &metav1.Time{Time: time.Unix(second, 0)}
+	}
+	return e
+}
+
+// In each case, the value of data.a changes.
+func TestAuthor_isNamedOnlyIfItIsCertain(t *testing.T) {
+	for name, test := range map[string]struct {
+		before, after entries // after is nil if no entry changes
+		one, several  string  // the author of one write, and of several
+	}{
+		"a new time": {
+			entries{owning("x", 1, "a")}, entries{owning("x", 2, "a")}, "x", "x",
+		},
+		"a second write within a second, after scaling": {
+			entries{owning("scaler", 0, "b"), owning("x", 1, "a")}, nil, "x", "x",
+		},
+		"scaling again": {
+			entries{owning("scaler", 0, "a"), owning("x", 1, "b")}, nil, "scaler", "scaler",
+		},
+		"two managers with the same time": {
+			entries{owning("y", 1, "b"), owning("x", 1, "a")}, nil, "x", "x",
+		},
+		"a field without an owner, as in a binding": {
+			entries{owning("x", 1, "b")}, nil, "", "",
+		},
+		"a shared field": {
+			entries{owning("x", 2, "a"), owning("y", 1, "a")}, nil, "", "",
+		},
+		"a new time that does not explain the field": {
+			entries{owning("x", 1, "a"), owning("y", 1, "b")},
+			entries{owning("x", 1, "a"), owning("y", 2, "b")}, "y", "",
+		},
+		"two new times": {
+			entries{owning("x", 1, "a"), owning("y", 1, "b")},
+			entries{owning("x", 2, "a"), owning("y", 2, "b")}, "", "",
+		},
+	} {
+		if test.after == nil {
+			test.after = test.before
+		}
+		for _, encoding := range []wire.Encoding{wire.Protobuf, wire.JSON} {
+			one := *update(t, encoding, test.before, test.after)
+			if got := one.Author(); got != test.one {
+				t.Errorf("%s in %s: %q; want %q", name, encoding, got, test.one)
+			}
+
+			merged, relisted, inferred := one, one, one
+			merged.Merged = 1
+			relisted.Reason = telemetry.ReasonRelist
+			inferred.Received = time.Time{}
+			for i, several := range []telemetry.Cause{merged, relisted, inferred} {
+				if got := several.Author(); got != test.several {
+					t.Errorf("%s in %s, several writes (%d): %q; want %q", name, encoding, i, got, test.several)
+				}
+			}
+		}
 	}
 }
 
-func TestWriters_ofLargeFieldSets(t *testing.T) {
+func TestAuthor_ofLargeFieldSets(t *testing.T) {
 	const huge = 4000
 	for name, test := range map[string]struct {
 		before, after entries
@@ -95,27 +168,27 @@ func TestWriters_ofLargeFieldSets(t *testing.T) {
 		"a new time": {
 			entries{entry("a", 1, huge)},
 			entries{entry("a", 2, huge+1)},
-			"a for certain",
+			"a",
 		},
 		"one more of 130 variables in the same second": {
 			entries{entry("a", 1, 130)},
 			entries{entry("a", 1, 131)},
-			"a for certain",
+			"a",
 		},
 		"a new time beside a huge set that changes": {
 			entries{entry("a", 1, huge), entry("b", 1, 1)},
 			entries{entry("a", 1, huge-1), entry("b", 2, 1)},
-			"b for certain",
+			"b",
 		},
 		"a new field beside a huge set that changes": {
 			entries{entry("a", 1, huge), entry("b", 1, 1)},
 			entries{entry("a", 1, huge-1), entry("b", 1, 2)},
-			"b for certain",
+			"b",
 		},
 		"a huge set that stays the same": {
 			entries{entry("a", 2, huge), entry("b", 1, 1)},
 			entries{entry("a", 2, huge), entry("b", 1, 1)},
-			"a",
+			"",
 		},
 		"a huge set that may explain the change": {
 			entries{entry("a", 1, huge), entry("b", 2, 1)},
@@ -123,14 +196,7 @@ func TestWriters_ofLargeFieldSets(t *testing.T) {
 			"",
 		},
 	} {
-		writers, certain := update(t, wire.Protobuf, test.before, test.after).Writers()
-		got := ""
-		for _, w := range writers {
-			got += w.Manager
-		}
-		if certain {
-			got += " for certain"
-		}
+		got := update(t, wire.Protobuf, test.before, test.after).Author()
 		if got != test.want {
 			t.Errorf("%s: %q; want %q", name, got, test.want)
 		}
@@ -148,8 +214,8 @@ func TestCause_decodesLittleOfLargeFieldSets(t *testing.T) {
 			cause := update(t, encoding, before, after)
 			limit := 5 * (cause.Old.Size() + cause.New.Size())
 
-			if allocated := heaptest.Allocated(func() { cause.Writers() }); allocated > limit {
-				t.Errorf("%s, %d managers: Writers allocates %d bytes; want %d at most",
+			if allocated := heaptest.Allocated(func() { cause.Author() }); allocated > limit {
+				t.Errorf("%s, %d managers: Author allocates %d bytes; want %d at most",
 					encoding, managers, allocated, limit)
 			}
 

@@ -30,10 +30,12 @@ func TestCompare_doesNotRepeatALongPath(t *testing.T) {
 	}
 }
 
-func TestManaged_doesNotRepeatALongPath(t *testing.T) {
+func TestOwners_doNotRepeatALongPath(t *testing.T) {
 	fields, _ := json.Marshal(wide(map[string]any{}))
-	if paths := Managed(fields); len(paths) != 1 {
-		t.Errorf("%d paths; want one for all fields below the long name", len(paths))
+	var owners Owners
+	owners.Add("a", fields)
+	if n := len(owners.values); n != 0 {
+		t.Errorf("%d paths are kept below the long name; want none", n)
 	}
 }
 

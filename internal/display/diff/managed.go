@@ -5,52 +5,87 @@ import (
 	"strings"
 )
 
-// Managed returns the paths of the fields that an entry of
-// metadata.managedFields owns, in the syntax of Change.Path and in no
-// particular order. The dashboard matches them with the paths of a diff to find
-// out who made a change.
-//
-// A path can select a list element only by a single key. For any other element,
-// such as a port that is identified by its number and protocol, Managed returns
-// the path of the whole list. So a path may occur more than once.
-//
-// fieldsV1 is the JSON of the entry's field set. If it is malformed, Managed
-// returns nil. For its format, see
-// https://kubernetes.io/docs/reference/using-api/server-side-apply/.
-func Managed(fieldsV1 []byte) []string {
-	var fields map[string]any
-	if json.Unmarshal(fieldsV1, &fields) != nil {
-		return nil
-	}
-	return appendManagedPaths(nil, "", fields)
+// Owners says which field manager owns a changed field. The zero value knows no
+// fields.
+type Owners struct {
+	// values holds the fields that are owned with everything in them, and
+	// containers the maps and list elements of which only the existence is owned.
+	// Both map a path to its manager, or to "" if several share the field.
+	values, containers map[string]string
 }
 
-// appendManagedPaths appends the paths of the leaves of a field set, in no
-// particular order. For example,
+// Add records the fields of one entry of metadata.managedFields. fieldsV1 is the
+// JSON of its field set, and is ignored if it is malformed. For its format, see
+// https://kubernetes.io/docs/reference/using-api/server-side-apply/.
+func (o *Owners) Add(manager string, fieldsV1 []byte) {
+	if o.values == nil {
+		o.values = map[string]string{}
+		o.containers = map[string]string{}
+	}
+
+	var fields map[string]any
+	if json.Unmarshal(fieldsV1, &fields) == nil {
+		o.add(manager, "", fields)
+	}
+}
+
+// add records the field set at path. For example,
 //
 //	{"f:conditions": {"k:{\"type\":\"Ready\"}": {"f:reason": {}}}}
 //
-// below the path status yields status.conditions[type=Ready].reason.
-func appendManagedPaths(paths []string, path string, fields map[string]any) []string {
-	if len(fields) == 0 || len(path) > maxPath {
-		return append(paths, path)
+// below the path status has the value status.conditions[type=Ready].reason.
+//
+// It leaves out the elements of lists that a path cannot select: plain values
+// such as finalizers, and those with several keys such as ports. Whoever owns one
+// of them need not have changed the list.
+func (o *Owners) add(manager, path string, fields map[string]any) {
+	if len(path) > maxPath {
+		return
+	}
+	if len(fields) == 0 {
+		claim(o.values, path, manager)
 	}
 
 	for name, value := range fields {
-		// In a valid field set, each value is a set. Anything else counts as a
-		// leaf.
+		// In a valid field set, each value is a set. Anything else counts as an
+		// empty one.
 		below, _ := value.(map[string]any)
-		if field, isField := strings.CutPrefix(name, "f:"); isField {
-			paths = appendManagedPaths(paths, appendField(path, field), below)
+		if name == "." {
+			claim(o.containers, path, manager)
+		} else if field, isField := strings.CutPrefix(name, "f:"); isField {
+			o.add(manager, appendField(path, field), below)
 		} else if selector := managedElementSelector(name); selector != "" {
-			paths = appendManagedPaths(paths, path+selector, below)
-		} else {
-			// The path ends here. "." is the field itself, and other names, such
-			// as "v:…", are elements of a list that a path cannot select.
-			paths = append(paths, path)
+			o.add(manager, path+selector, below)
 		}
 	}
-	return paths
+}
+
+// claim records that a manager owns a path, alone or with others.
+func claim(owners map[string]string, path, manager string) {
+	if other, isOwned := owners[path]; isOwned && other != manager {
+		manager = ""
+	}
+	owners[path] = manager
+}
+
+// Of returns the manager that owns the new value of a changed field. It returns
+// "" if nobody or several do, and for a removed field.
+func (o *Owners) Of(c Change) string {
+	if c.Op == Removed {
+		return ""
+	}
+	if manager, isOwned := o.containers[c.Path]; isOwned && c.Op == Added {
+		return manager
+	}
+
+	// The field may lie within a value that is owned as a whole, such as an
+	// atomic list.
+	for end := len(c.Path); end > 0; end = strings.LastIndexAny(c.Path[:end], ".[") {
+		if manager, isOwned := o.values[c.Path[:end]]; isOwned {
+			return manager
+		}
+	}
+	return ""
 }
 
 // managedElementSelector converts a name such as k:{"type":"Ready"} to

@@ -1,29 +1,40 @@
 package diff
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
-func TestManaged_returnsPathsAsCompareDoes(t *testing.T) {
-	for fields, want := range map[string][]string{
-		`{"f:metadata":{"f:labels":{".":{},"f:a":{},"f:b/c":{}}}}`: {
-			`metadata.labels`, `metadata.labels.a`, `metadata.labels["b/c"]`,
-		},
-		`{"f:status":{"f:conditions":{"k:{\"type\":\"Ready\"}":{"f:status":{}}}}}`: {
-			`status.conditions[type=Ready].status`,
-		},
-		`{"f:ports":{"k:{\"port\":80,\"protocol\":\"TCP\"}":{"f:port":{}}}}`: {`ports`},
-		`{"f:finalizers":{"v:\"a\"":{}}}`:                                    {`finalizers`},
-		`{"f:x":[1]}`:                                                        {`x`},
-		`{"k:{":{"f:x":{}}}`:                                                 {``},
-		`[]`:                                                                 nil,
-		`{`:                                                                  nil,
+func TestOwners_matchThePathsOfCompare(t *testing.T) {
+	var owners Owners
+	owners.Add("first", []byte(`{"f:labels":{".":{},"f:a":{},"f:shared":{}},"f:atomic":{}}`))
+	owners.Add("second", []byte(`{"f:labels":{"f:b/c.d":{},"f:shared":{}}}`))
+	owners.Add("ready", []byte(`{"f:conditions":{"k:{\"type\":\"Ready\"}":{".":{},"f:status":{}}}}`))
+	owners.Add("lists", []byte(
+		`{"f:ports":{"k:{\"port\":80,\"protocol\":\"TCP\"}":{"f:port":{}}},"f:finalizers":{".":{},"v:\"a\"":{}}}`))
+	for _, malformed := range []string{`{`, `[]`, `{}`, `{"k:{":{"f:x":{}}}`} {
+		owners.Add("malformed", []byte(malformed))
+	}
+
+	for _, test := range []struct {
+		op         Op
+		path, want string
+	}{
+		{Changed, "labels.a", "first"},
+		{Changed, `labels["b/c.d"]`, "second"},
+		{Added, "labels", "first"},
+		{Changed, "atomic[name=a].b", "first"},
+		{Changed, "conditions[type=Ready].status", "ready"},
+		{Added, "conditions[type=Ready]", "ready"},
+
+		{Removed, "labels.a", ""},
+		{Changed, "labels.shared", ""},
+		{Added, "labels.ab", ""},
+		{Changed, "conditions[type=Ready].reason", ""},
+		{Changed, "conditions", ""},
+		{Changed, "ports[port=81].port", ""},
+		{Changed, "finalizers", ""},
+		{Changed, "x", ""},
 	} {
-		got := Managed([]byte(fields))
-		slices.Sort(got)
-		if !slices.Equal(got, want) {
-			t.Errorf("%s: %q; want %q", fields, got, want)
+		if got := owners.Of(Change{Op: test.op, Path: test.path}); got != test.want {
+			t.Errorf("%s, op %d: %q; want %q", test.path, test.op, got, test.want)
 		}
 	}
 }

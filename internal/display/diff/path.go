@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// This file builds the paths that Compare and Managed return, such as
+// This file builds the paths that Compare returns and Owners looks up, such as
 //
 //	spec.containers[name=web].image
 //	metadata.labels["app.kubernetes.io/name"]

@@ -154,4 +154,3 @@ func TestPair_showsThatAHiddenLabelHasChanged(t *testing.T) {
 		t.Errorf("the metadata are %s", got)
 	}
 }
-

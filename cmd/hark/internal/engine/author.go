@@ -4,8 +4,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -13,14 +11,15 @@ import (
 // Author says who made a change: the program that "hark run" runs, or somebody
 // else. The queue needs that to slow down a hot loop, in which the program
 // keeps triggering itself. The engine does not see the program's requests, so
-// it guesses the author from managedFields and from the time of the change.
+// it takes the author from managedFields. If they prove none, the queue goes by
+// the time of the change.
 type Author uint8
 
 // The authors of a change.
 const (
 	Unknown Author = iota // perhaps the program
 	Foreign               // somebody else
-	Own                   // the program
+	Own                   // the program, for certain
 )
 
 // fieldManager recognizes the program's writes by the manager name that they
@@ -35,60 +34,46 @@ type fieldManager struct {
 	confirmed atomic.Bool
 }
 
-// learnAuthor returns the author of a change, for which it decodes the
-// metadata. If only the program's manager wrote the change, it also sets
+// learnAuthor returns the author of a change, for which it may decode both
+// objects. If only the program's manager wrote the change, it also sets
 // confirmed. A cause that is not a change, such as a resync, counts as Foreign.
 func (m *fieldManager) learnAuthor(cause *telemetry.Cause) Author {
 	if !cause.IsChange() {
 		return Foreign
 	}
-	return m.learnFrom(cause.Writers())
-}
 
-// learnExactAuthor is learnAuthor for the input of a run. A program may skip its
-// own changes, so the answer must hold for field sets of any size. That makes it
-// too slow for an event handler.
-func (m *fieldManager) learnExactAuthor(cause *telemetry.Cause) Author {
-	if !cause.IsChange() {
+	manager := cause.Author()
+	switch {
+	case m.learnIfOwn(manager):
+		return Own
+	case !m.confirmed.Load():
+		// The program may write under another name.
+		return Unknown
+	case manager != "", cause.HasWriterBesides(m.name):
 		return Foreign
 	}
-	return m.learnFrom(cause.ExactWriters())
+	return Unknown
 }
 
-// learnFrom implements learnAuthor for the results of Cause.Writers.
-func (m *fieldManager) learnFrom(writers []metav1.ManagedFieldsEntry, certain bool) Author {
-	// The times in managedFields have whole seconds, so a write may leave no
-	// trace there. certain is then false, and writers holds the latest managers
-	// as candidates. A deletion has no writers at all.
-	own := 0
-	for _, w := range writers {
-		if w.Manager == m.name {
-			own++
-		}
-	}
-
-	switch {
-	case len(writers) == 0:
-		return Unknown
-	case own == len(writers):
-		m.confirmed.Store(true)
+// learnExactAuthor returns Own if the program has made a change, and otherwise
+// Unknown. It is for the input of a run. A program may skip its own changes, so
+// the answer must hold for objects of any size. That makes it too slow for an
+// event handler.
+func (m *fieldManager) learnExactAuthor(cause *telemetry.Cause) Author {
+	if cause.IsChange() && m.learnIfOwn(cause.ExactAuthor()) {
 		return Own
-	case !m.confirmed.Load(), own > 0 && !certain:
-		// The program may write under another name, or it is one of several
-		// managers that may have made the change.
-		return Unknown
 	}
-	return Foreign
+	return Unknown
 }
 
-// isCertainlyOwn reports whether author is Own because the change has left a trace
-// in managedFields, and not just because the program was the last to leave one.
-func isCertainlyOwn(cause *telemetry.Cause, author Author) bool {
-	if author != Own {
-		return false
+// learnIfOwn reports whether the author of a change is the program's manager, and
+// then sets confirmed. author is "" if it is not known.
+func (m *fieldManager) learnIfOwn(author string) bool {
+	isOwn := author != "" && author == m.name
+	if isOwn {
+		m.confirmed.Store(true)
 	}
-	_, certain := cause.Writers()
-	return certain
+	return isOwn
 }
 
 // ownWriteWindow is how long after the end of a run a change of unknown author

@@ -11,17 +11,17 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// by returns managedFields in which manager has written the status at the given
-// time, and kubectl the spec long ago.
+// by returns managedFields in which manager has written spec and status at the given
+// time, and kubectl the labels long ago.
 func by(manager, at string) map[string]any {
 	return map[string]any{"managedFields": []any{
 		map[string]any{
 			"manager": "kubectl", "operation": "Update", "time": "1999-01-01T00:00:00Z",
-			"fieldsV1": map[string]any{"f:spec": map[string]any{}},
+			"fieldsV1": map[string]any{"f:metadata": map[string]any{"f:labels": map[string]any{}}},
 		},
 		map[string]any{
 			"manager": manager, "operation": "Apply", "time": at,
-			"fieldsV1": map[string]any{"f:status": map[string]any{}},
+			"fieldsV1": map[string]any{"f:spec": map[string]any{}, "f:status": map[string]any{}},
 		},
 	}}
 }
@@ -94,6 +94,25 @@ func TestRequest_marksAnOwnChangeOfManyFieldsWithinOneSecond(t *testing.T) {
 
 		if !w.requests()[1].Causes[0].Own {
 			t.Error("the change is not marked as the program's own")
+		}
+	})
+}
+
+// A program may skip its own changes, so it would miss one that is wrongly marked.
+func TestRequest_doesNotMarkAChangeThatLeavesNoTrace(t *testing.T) {
+	ownsStatus := map[string]any{"managedFields": []any{map[string]any{
+		"manager": "hark-run", "operation": "Update", "time": "1999-01-01T00:00:00Z",
+		"fieldsV1": map[string]any{"f:status": map[string]any{}},
+	}}}
+
+	synctest.Test(t, func(t *testing.T) {
+		w := begin(t, settings{}, nil)
+		w.set(pods, "a", ownsStatus)
+		w.expectRuns(1)
+		w.set(pods, "a", ownsStatus) // changes the spec, as a binding does
+
+		if w.expectRuns(2)[1].Causes[0].Own {
+			t.Error("the change is marked as the program's own")
 		}
 	})
 }

@@ -182,7 +182,7 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 
 	author := e.manager.learnAuthor(&cause)
 	if e.options.Once {
-		e.noteLateRelatedChange(keys, &cause, isCertainlyOwn(&cause, author))
+		e.noteLateRelatedChange(keys, &cause, author)
 		return
 	}
 
@@ -212,12 +212,12 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 }
 
 // noteLateRelatedChange calls mailbox.noteLateChange for the given keys.
-func (e *Engine) noteLateRelatedChange(keys []controller.Key, cause *telemetry.Cause, isOwn bool) {
+func (e *Engine) noteLateRelatedChange(keys []controller.Key, cause *telemetry.Cause, by Author) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, k := range keys {
 		if box := e.mailboxes.At(k); box != nil {
-			box.noteLateChange(cause, isOwn)
+			box.noteLateChange(cause, by)
 		}
 	}
 }
