@@ -185,7 +185,7 @@ func TestKeyView_explainsWhyAKeyIsNotReconciled(t *testing.T) {
 	srv := serve(t, s)
 	p := open(t, srv.URL, desktop)
 
-	p.click("main a[href='#/keys?state=failing']")
+	p.click("main a[href='#/keys?failure=retrying']")
 	p.says("h1", "Keys")
 	p.click(".keys .name a")
 	p.says(".answer", "Not reconciled: 16 tries in a row have failed. The next one is in")
@@ -333,7 +333,7 @@ func TestRequeue_takesTwoStepsAndTheToken(t *testing.T) {
 	p.visit("#/keys/rollout/shop/checkout-retrying")
 	p.click("[data-do=requeueOne]")
 	p.says("dialog", "Requeue 1 key?")
-	p.click("dialog button[value='']")
+	p.click("dialog [data-do=close]")
 	p.until("!document.querySelector('dialog').open")
 
 	p.click("[data-do=requeueOne]")
@@ -402,24 +402,19 @@ func TestConnection_isGivenBackByHiddenPages(t *testing.T) {
 	p := open(t, srv.URL, desktop)
 	p.says("header", "Live")
 
-	hide := func(hidden bool) {
-		const setHidden = "Object.defineProperty(document, 'hidden', { value: %v, configurable: true })" +
-			".dispatchEvent(new Event('visibilitychange'))"
-		eval[bool](p, fmt.Sprintf(setHidden, hidden))
-	}
 	streams := func() (n int) {
 		srv.change(func() { n = srv.streams })
 		return n
 	}
 
-	hide(true)
+	p.hide(true)
 	for deadline := time.Now().Add(time.Minute); streams() != 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("a hidden page keeps its connection")
 		}
 	}
 
-	hide(false)
+	p.hide(false)
 	p.says("header", "Live")
 	if streams() != 1 {
 		t.Error("the page has no connection")

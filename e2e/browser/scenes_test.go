@@ -38,6 +38,8 @@ type server struct {
 	silent   bool     // events stop
 	streams  int      // open event streams
 	requeued []string // ids
+
+	listFault http.HandlerFunc // answers in place of list, unless it is nil
 }
 
 func serve(t *testing.T, s scene) *server {
@@ -121,6 +123,10 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	filters := r.URL.Query()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.listFault != nil {
+		s.listFault(w, r)
+		return
+	}
 
 	counts, namespaces, kinds := map[string]int{}, map[string]bool{}, map[string]bool{}
 	var found []object
@@ -135,14 +141,19 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 		if n := filters.Get("namespace"); n != "" && n != id[1] {
 			continue
 		}
+		if f := filters.Get("failure"); f != "" && f != k["state"] {
+			continue // a scene has one failure for each state
+		}
 		if !strings.Contains(id[1]+"/"+id[2]+" "+text, filters.Get("q")) {
 			continue
 		}
 
 		// The counts cover all states, so the filter by state comes after them.
 		counts[k["state"].(string)]++
-		if k["failing"] == true {
-			counts["failing"]++
+		for _, flag := range []string{"failing", "stuck"} {
+			if k[flag] == true {
+				counts[flag]++
+			}
 		}
 		if want := filters.Get("state"); want == "" || want == k["state"] || k[want] == true {
 			found = append(found, k)
@@ -367,8 +378,8 @@ func trouble() scene {
 					"code": "silent", "informer": "configmaps", "controllers": []string{"rollout"},
 					"since": at(372),
 				},
-				{"code": "parked", "keys": 3, "error": invalid, "since": at(3724)},
-				{"code": "retrying", "keys": 13, "error": refused, "since": at(625)},
+				{"code": "parked", "failure": "parked", "keys": 3, "error": invalid, "since": at(3724)},
+				{"code": "retrying", "failure": "retrying", "keys": 13, "error": refused, "since": at(625)},
 				{
 					"code": "loop", "key": id("queued"), "field": loopField, "runs": 41,
 					"since": at(190),

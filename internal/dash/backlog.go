@@ -13,10 +13,10 @@ import (
 // of the queue's depth (see sample.go), and on the runs (reconciles) in
 // progress.
 
-// Values of dashapi.Controller.State. The others are notStarted, and those in
-// replicas.go for a process that is not the leader.
+// Values of dashapi.Controller.State. The others are notStarted, waiting, and
+// those in replicas.go for a process that is not the leader.
 const (
-	idle       = "idle"        // nothing is queued or running, and runs are rare
+	idle       = "idle"        // no key waits or runs, and runs are rare
 	working    = "working"     // it is busy, but its queue reveals no waits
 	keepingUp  = "keeping-up"  // no key has waited longer than usualWait
 	backlog    = "backlog"     // keys wait longer, without a clear trend
@@ -183,6 +183,9 @@ func workState(snap *controllerSnapshot, c *dashapi.Controller, t trend) string 
 		return allStuck
 	case isAllBusy && t.state != behind:
 		return allBusy
+	case c.Keys.Waiting > c.Keys.Running+c.Keys.Queued:
+		// Waiting keys are not in the queue, so it would look idle or quick.
+		return waiting
 	case c.Keys.Running+c.Keys.Queued == 0 && c.PerSecond.Runs < 1:
 		// Without the rate, quick reconciles would look idle at most moments.
 		return idle

@@ -182,6 +182,9 @@ func TestDashboard_namesStuckReconcilesWithTheirStacks(t *testing.T) {
 			!strings.Contains(k.Stack, "(*world).reconcile") {
 			t.Errorf("key %+v; want it stuck in reconcile", k)
 		}
+		if list := get[dashapi.KeyList](w, "/api/keys?state=stuck"); list.Matched != 5 {
+			t.Errorf("the filter finds %d stuck keys; want 5", list.Matched)
+		}
 		if ci := state.Load.Namespaces[0]; ci.WorkerTime != 5*60 {
 			t.Errorf("load %+v; want the last minute of five workers", ci)
 		}

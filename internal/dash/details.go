@@ -166,19 +166,7 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 	}
 }
 
-// unknownKeyError is the error for a key that a controller does not have.
-// writeError sends the code along with the text, so that clients can tell the
-// reasons apart. The documentation of package dashapi lists the codes.
-type unknownKeyError struct{ code, text string }
-
-// unknownKeyf returns an unknownKeyError with a formatted text.
-func unknownKeyf(code, format string, args ...any) error {
-	return &unknownKeyError{code: code, text: fmt.Sprintf(format, args...)}
-}
-
-func (e *unknownKeyError) Error() string { return e.text }
-
-// explainUnknownKey returns an unknownKeyError that says why a controller does
+// explainUnknownKey returns a codedError that says why a controller does
 // not have an object. The object may exist nevertheless: the informer of its
 // kind may be failing, may not have listed yet, or may watch only some
 // namespaces or labels.
@@ -195,7 +183,7 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 			if i.Reason != nil {
 				text += ": " + i.Reason.Message
 			}
-			return &unknownKeyError{code: "not-known", text: text}
+			return &codedError{code: "not-known", text: text}
 		}
 		scopes = append(scopes, i.Scope)
 		synced = synced && i.Synced
@@ -204,15 +192,15 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 	switch {
 	case len(scopes) == 0 && r.controller.Status().Synced:
 		// The controller works, but reports no informer that could explain more.
-		return unknownKeyf("not-watched", "%s knows no key %s", r.name, k)
+		return codedErrorf("not-watched", "%s knows no key %s", r.name, k)
 	case len(scopes) == 0 || !synced:
-		return unknownKeyf("not-synced", "%s has not been listed yet", status.Kind)
+		return codedErrorf("not-synced", "%s has not been listed yet", status.Kind)
 	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
 		// These two results of describeSelection mean that all objects are watched,
 		// so there is no selection to point out.
-		return unknownKeyf("not-watched", "the cache has no %s %s", status.ObjectKind, k)
+		return codedErrorf("not-watched", "the cache has no %s %s", status.ObjectKind, k)
 	}
-	return unknownKeyf("not-watched", "the cache has no %s %s among those that %s watches (%s)",
+	return codedErrorf("not-watched", "the cache has no %s %s among those that %s watches (%s)",
 		status.ObjectKind, k, r.name, strings.Join(scopes, "; "))
 }
 

@@ -56,6 +56,7 @@ const (
 // See the fields of the same names in dashapi.KeyCounts.
 const (
 	failing       = "failing"
+	stuck         = "stuck"
 	missingObject = "missing-object"
 )
 
@@ -167,11 +168,14 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	return k.Key
 }
 
-// countKey adds a key to the count of its state, and to Failing and
+// countKey adds a key to the count of its state, and to Failing, Stuck and
 // MissingObject if they apply. Abandoned keys have no count of their own.
 func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 	if k.isRetried() {
 		c.Failing++
+	}
+	if k.Stuck {
+		c.Stuck++
 	}
 	if k.MissingObject != "" {
 		c.MissingObject++

@@ -2,11 +2,14 @@ package dash
 
 import (
 	"cmp"
-	"maps"
+	"crypto/sha256"
+	"encoding/hex"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -33,9 +36,41 @@ type failingKey struct {
 	pattern, anonymous string
 }
 
+// failureGroup holds the keys that fail in the same way, the oldest failure first.
+type failureGroup struct {
+	// id is the same in each request, as long as the keys fail in this way.
+	id   string
+	keys []failingKey
+}
+
 // groupFailingKeys returns a problem for each group of keys that fail in the
 // same way, up to maxFailureLines for each code. A group may span controllers.
 func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
+	for code, keys := range failingKeysByCode(controllers) {
+		list = append(list, describeFailures(code, groupByCause(code, keys))...)
+	}
+	return list
+}
+
+// keysWithFailure returns the IDs of the keys in the failureGroup with the given id.
+func keysWithFailure(controllers []*recorder, id string) sets.Set[string] {
+	found := sets.Set[string]{}
+	for code, keys := range failingKeysByCode(controllers) {
+		for _, group := range groupByCause(code, keys) {
+			if group.id != id {
+				continue
+			}
+			for _, k := range group.keys {
+				found.Insert(k.id)
+			}
+		}
+	}
+	return found
+}
+
+// failingKeysByCode returns the failing keys of all controllers by their
+// failureCode.
+func failingKeysByCode(controllers []*recorder) map[string][]failingKey {
 	byCode := map[string][]failingKey{}
 	for _, r := range controllers {
 		keys := r.snapshot().keys
@@ -51,11 +86,7 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 			byCode[code] = append(byCode[code], failed)
 		}
 	}
-
-	for code, keys := range byCode {
-		list = append(list, describeFailures(code, groupByCause(keys))...)
-	}
-	return list
+	return byCode
 }
 
 // failureCode returns the dashapi.Attention.Code for a failing key: "panic",
@@ -77,7 +108,7 @@ func failureCode(k *keyEntry) string {
 // Hiding it is not always right: an object named "timeout" would lose that word
 // from an error that many others have too. So each key takes the pattern that
 // more keys share.
-func groupByCause(keys []failingKey) [][]failingKey {
+func groupByCause(code string, keys []failingKey) []failureGroup {
 	// The first key of a group represents it, so the oldest failure goes first.
 	slices.SortFunc(keys, func(a, b failingKey) int {
 		return cmp.Or(a.failingSince.Compare(b.failingSince), cmp.Compare(a.id, b.id))
@@ -91,35 +122,43 @@ func groupByCause(keys []failingKey) [][]failingKey {
 		}
 	}
 
-	groups := map[string][]failingKey{}
+	byCause := map[string][]failingKey{}
 	for _, k := range keys {
 		cause := k.pattern
 		if frequency[k.anonymous] > frequency[cause] {
 			cause = k.anonymous
 		}
-		groups[cause] = append(groups[cause], k)
+		byCause[cause] = append(byCause[cause], k)
 	}
 
-	return slices.SortedFunc(maps.Values(groups), func(a, b []failingKey) int {
-		return cmp.Or(len(b)-len(a), cmp.Compare(a[0].id, b[0].id))
+	var groups []failureGroup
+	for cause, keys := range byCause {
+		hash := sha256.Sum256([]byte(code + " " + cause))
+		groups = append(groups, failureGroup{id: hex.EncodeToString(hash[:8]), keys: keys})
+	}
+	slices.SortFunc(groups, func(a, b failureGroup) int {
+		return cmp.Or(len(b.keys)-len(a.keys), cmp.Compare(a.keys[0].id, b.keys[0].id))
 	})
+	return groups
 }
 
 // describeFailures returns a problem for each of the first maxFailureLines
 // groups, with the error of the group's first key as an example. The keys of
 // any further groups are counted in the field More of the last problem.
-func describeFailures(code string, groups [][]failingKey) (list []dashapi.Attention) {
-	for _, keys := range groups {
+func describeFailures(code string, groups []failureGroup) (list []dashapi.Attention) {
+	for _, group := range groups {
+		keys := group.keys
 		if len(list) == maxFailureLines {
 			list[maxFailureLines-1].More += len(keys)
 			continue
 		}
 
 		a := dashapi.Attention{
-			Code:  code,
-			Keys:  len(keys),
-			Error: keys[0].Error,
-			Since: keys[0].failingSince,
+			Code:    code,
+			Failure: group.id,
+			Keys:    len(keys),
+			Error:   keys[0].Error,
+			Since:   keys[0].failingSince,
 		}
 		if len(keys) == 1 {
 			a.Key = keys[0].id

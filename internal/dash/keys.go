@@ -20,6 +20,9 @@ import (
 // the cutoff, so f is only counted, while c still becomes a candidate.
 type keySearch struct {
 	keyQuery
+	// withFailure holds the IDs of the keys that pass the filter by failure, if the
+	// query has one.
+	withFailure sets.Set[string]
 
 	// rows holds the candidates for the page. They are in order only directly
 	// after trimRows.
@@ -51,6 +54,9 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	s.list = dashapi.KeyList{Time: time.Now(), Controllers: []string{}, Keys: []dashapi.Key{}}
 
 	controllers, _ := d.controllersAndInformers()
+	if q.failure != "" {
+		s.withFailure = keysWithFailure(controllers, q.failure)
+	}
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
 		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
@@ -104,7 +110,8 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 
 	matchesFilters := (s.controller == "" || s.controller == r.name) &&
 		(s.namespace == "" || s.namespace == k.name.Namespace) &&
-		(s.kind == "" || s.kind == k.Kind)
+		(s.kind == "" || s.kind == k.Kind) &&
+		(s.failure == "" || s.withFailure.Has(r.keyID(k.name)))
 	if !matchesFilters || !s.matchesText(k) {
 		return
 	}
@@ -135,10 +142,13 @@ func (s *keySearch) isPastCutoff(p *sortPosition) bool {
 }
 
 // matchesState reports whether a key passes the filter by state. Besides real
-// states, the filter may contain failing and missingObject, which apply to keys
-// in several states.
+// states, the filter may contain failing, stuck and missingObject, which apply to
+// keys besides their state.
 func (s *keySearch) matchesState(k *keyEntry) bool {
 	if k.isRetried() && slices.Contains(s.states, failing) {
+		return true
+	}
+	if k.Stuck && slices.Contains(s.states, stuck) {
 		return true
 	}
 	if k.MissingObject != "" && slices.Contains(s.states, missingObject) {

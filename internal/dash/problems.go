@@ -29,7 +29,7 @@ const settleTime = 5 * time.Second
 var codesBySeverity = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
 	"server-error", "undecodable", "stale",
-	noWorker, allStuck, waiting, "stuck", behind, "overrun", "panic", parked, retrying,
+	noWorker, allStuck, waiting, stuck, behind, "overrun", "panic", parked, retrying,
 	"loop", "fight", leaseUnusable,
 }
 
@@ -356,14 +356,14 @@ func nameFirst[K any](keys []K, describe func(K) dashapi.Attention) []dashapi.At
 // stuckKeys returns a problem for each of the maxNamed oldest reconciles that
 // seem to hang: see workqueue.Running.
 func (r *recorder) stuckKeys() []dashapi.Attention {
-	var stuck []*keyEntry
+	var found []*keyEntry
 	keys := r.snapshot().keys
 	for i := range keys {
 		if keys[i].Stuck {
-			stuck = append(stuck, &keys[i])
+			found = append(found, &keys[i])
 		}
 	}
-	return nameFirst(stuck, func(k *keyEntry) dashapi.Attention {
-		return dashapi.Attention{Code: "stuck", Key: r.keyID(k.name), Since: k.Since}
+	return nameFirst(found, func(k *keyEntry) dashapi.Attention {
+		return dashapi.Attention{Code: stuck, Key: r.keyID(k.name), Since: k.Since}
 	})
 }

@@ -21,6 +21,7 @@ type keyQuery struct {
 	// An empty filter matches all keys.
 	states                      []string // some of allStates
 	controller, namespace, kind string
+	failure                     string // the id of a failureGroup
 	text                        string // in lower case
 
 	sort       string // one of allSorts
@@ -41,7 +42,7 @@ const (
 var (
 	allStates = []string{
 		running, queued, unreconciled, outdated, retrying, parked, scheduled, waiting, done,
-		skipped, elsewhere, failing, missingObject,
+		skipped, elsewhere, failing, stuck, missingObject,
 	}
 	allSorts = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
@@ -53,7 +54,8 @@ func parseQuery(v url.Values) (q keyQuery, err error) {
 		controller: v.Get("controller"),
 		namespace:  v.Get("namespace"),
 		kind:       v.Get("kind"),
-		text:       strings.ToLower(v.Get("q")),
+		failure:    v.Get("failure"),
+		text:       strings.ToLower(strings.TrimSpace(v.Get("q"))),
 		sort:       cmp.Or(v.Get("sort"), "urgency"),
 		limit:      defaultLimit,
 	}

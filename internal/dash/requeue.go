@@ -4,7 +4,6 @@ import (
 	"crypto/subtle"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"mime"
 	"net/http"
 	"net/url"
@@ -24,9 +23,9 @@ const maxRequeueBytes = 1 << 20
 
 // Reasons for which a request is refused.
 var (
-	errReadOnly = errors.New("the dashboard is read-only: " +
+	errReadOnly = codedErrorf("read-only", "the dashboard is read-only: "+
 		"start the program with --dash-actions, or set dash.Options.Actions")
-	errBadToken = errors.New("the token is missing or wrong: " +
+	errBadToken = codedErrorf("bad-token", "the token is missing or wrong: "+
 		"hark prints it when it starts, and Dashboard.Token returns it")
 	errBadBody = errors.New(`the body must be like {"keys": ["CONTROLLER/NAMESPACE/NAME"]}`)
 )
@@ -122,8 +121,8 @@ func (d *Dashboard) authorize(r *http.Request) (code int, err error) {
 	origin, err := url.Parse(r.Header.Get("Origin"))
 	trusted := err == nil && d.isConfiguredHost(origin.Hostname())
 	if !trusted && d.origins.Check(r) != nil {
-		return http.StatusForbidden, fmt.Errorf("the request comes from another page: %s",
-			r.Header.Get("Origin"))
+		return http.StatusForbidden, codedErrorf("foreign-origin",
+			"the request comes from another page: %s", r.Header.Get("Origin"))
 	}
 
 	// As a second defense against other sites, require a content type that an HTML

@@ -52,7 +52,7 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 
 	if !d.acceptsHost(r.Host) {
-		err := fmt.Errorf("the dashboard does not answer under the name %q: "+
+		err := codedErrorf("unknown-host", "the dashboard does not answer under the name %q: "+
 			"use its IP address or localhost, "+
 			"or add the name with --dash-host or dash.Options.Hosts", r.Host)
 		writeError(w, http.StatusForbidden, err)
@@ -161,10 +161,22 @@ func writeJSON(w http.ResponseWriter, code int, document any) {
 	_ = encoder.Encode(document) // an error means that the client is gone
 }
 
+// codedError is an error whose code writeError sends along with the text, so that
+// clients can tell the reasons apart, and the page can say them in its language.
+// The documentation of package dashapi lists the codes.
+type codedError struct{ code, text string }
+
+// codedErrorf returns a codedError with a formatted text.
+func codedErrorf(code, format string, args ...any) error {
+	return &codedError{code: code, text: fmt.Sprintf(format, args...)}
+}
+
+func (e *codedError) Error() string { return e.text }
+
 // writeError sends an error in the format that package dashapi documents.
 func writeError(w http.ResponseWriter, code int, err error) {
 	document := map[string]string{"error": err.Error()}
-	if why, ok := errors.AsType[*unknownKeyError](err); ok {
+	if why, ok := errors.AsType[*codedError](err); ok {
 		document["code"] = why.code
 	}
 	writeJSON(w, code, document)

@@ -11,8 +11,9 @@
 // The dashboard is read-only unless you set [Options].Actions. It only answers
 // requests that are addressed to an IP address, to localhost or to one of
 // [Options].Hosts. Other websites cannot read it, and it loads nothing from
-// them. The values of Secrets are hidden in objects and diffs, and are removed
-// from error messages on a best-effort basis.
+// them. The values and annotations of Secrets are hidden in objects and diffs.
+// Values of six bytes or more are also removed from their labels and from error
+// messages, on a best-effort basis.
 //
 // # What the dashboard shows
 //

@@ -8,6 +8,7 @@ import {
   displayName,
   duration,
   encodePath,
+  errorText,
   icon,
   link,
   soft,
@@ -16,9 +17,18 @@ import {
 } from './parts.js';
 import { connect, follow, getJSON, live, requeue, silence } from './live.js';
 import { drawWires, overview } from './overview.js';
-import { firstPage, keysURL, keysView, picked, syncFields } from './keys.js';
+import {
+  firstPage,
+  keysURL,
+  keysView,
+  maxRequeued,
+  picked,
+  pickedKeys,
+  syncFields,
+} from './keys.js';
 import { keyView, noKeyView } from './key.js';
 import { informersView } from './informers.js';
+import { enter, here, restoreScroll, returnTo } from './place.js';
 
 const $ = selector => document.querySelector(selector);
 
@@ -43,9 +53,12 @@ language.now = readSetting('language') || (navigator.language.startsWith('zh') ?
 let theme = readSetting('theme') || 'auto';
 let shortcuts = readSetting('shortcuts') !== 'off';
 
-// The address that the program prints ends in #token=…
-if (location.hash.startsWith('#token=')) {
-  saveSetting('token', decodeURIComponent(location.hash.slice('#token='.length)), sessionStorage);
+// takeToken moves the token out of the address. The one that the program prints
+// ends in #token=…, and opening it in this tab does not load the page again.
+function takeToken() {
+  if (!location.hash.startsWith('#token=')) return;
+
+  saveSetting('token', location.hash.slice('#token='.length), sessionStorage);
   history.replaceState(null, '', location.pathname + location.search);
 }
 
@@ -89,7 +102,11 @@ async function load() {
   do {
     const at = route();
     url = dataURL(at);
-    if (!url) break;
+    if (!url) {
+      // These data would be old by the time that the reader returns to them.
+      response = {};
+      break;
+    }
 
     const next = { page: at.view + at.id, url };
     try {
@@ -113,7 +130,7 @@ function content(at) {
   const { state } = live;
   const connecting = html`<p class="empty">${t('connecting')}</p>`;
   if (!state) return connecting;
-  if (!dataURL(at)) return overview(state, mayRequeue());
+  if (!dataURL(at)) return overview(state, live.status === 'live', mayRequeue());
 
   // The last response may belong to the page that the reader has just left.
   const { data, error } = response.page === at.view + at.id ? response : {};
@@ -127,8 +144,7 @@ function content(at) {
 }
 
 function refreshWarning(error, since) {
-  const reason = error.name === 'TimeoutError' ? t('silent') : error.message;
-  const text = t('notRefreshed', { time: clock(since), error: reason });
+  const text = t('notRefreshed', { time: clock(since), error: errorText(error) });
   return html`<p class="answer bad-edge">${text}</p>`;
 }
 
@@ -171,12 +187,12 @@ function connectionStatus({ state, status }) {
 }
 
 let focusNext = ''; // what gets the focus once it is there
-let keyListURL = '#/keys'; // the address of the last list of keys
+let keyList = { hash: '#/keys', id: null }; // the place of the last list of keys
 
 function draw() {
   const at = route();
   const { state, status } = live;
-  if (isKeyList(at)) keyListURL = location.hash;
+  if (isKeyList(at)) keyList = here();
 
   const root = document.documentElement;
   root.lang = language.now === 'zh' ? 'zh-CN' : 'en';
@@ -185,12 +201,15 @@ function draw() {
 
   $('.skip').textContent = t('skip');
   render($('header'), header(at));
-  $('.banner').hidden = status !== 'lost';
-  if (status === 'lost') render($('.banner'), lostBanner(state));
+  const warning = connectionWarning(state, status);
+  $('.banner').hidden = !warning;
+  render($('.banner'), warning);
 
   render($('main'), content(at));
-  $('main').ariaBusy = Boolean(dataURL(at) && response.url !== dataURL(at));
+  const isBusy = Boolean(dataURL(at) && response.url !== dataURL(at));
+  $('main').ariaBusy = isBusy;
   syncFields(at.filters);
+  if (!isBusy) restoreScroll();
 
   // The wires come after the content, because they need the positions of its
   // boxes.
@@ -210,22 +229,30 @@ function pageTitle(at) {
   return dataURL(at) ? t(at.view) : '';
 }
 
-function lostBanner(state) {
+// connectionWarning says that the page is not current, or is empty. A page that
+// has been hidden has old data too, while it is connecting again.
+function connectionWarning(state, status) {
+  const retry = html`<button data-do="reconnect">${t('tryNow')}</button>`;
+  if (!state) return status === 'lost' && html`${t('neverConnected')} ${retry}`;
+  if (status === 'live') return '';
+
   // The age is hidden from screen readers, because it changes every second.
   const age = html`<b aria-hidden="true">${duration(silence())}</b>`;
-  return html`${t('lostLong', { program: state?.program || 'Hark', age })}
-    <button data-do="reconnect">${t('tryNow')}</button>`;
+  return html`${t('lostLong', { program: state.program || 'Hark', age })} ${retry}`;
 }
 
 // ---- Actions
 
 function toast(text) {
-  $('.toast').textContent = text;
+  render($('.toast'), text);
   clearTimeout(toast.timer);
   toast.timer = setTimeout(() => {
     $('.toast').textContent = '';
   }, 4000);
 }
+
+// closeButton is no submit button, because Enter in a field would press it.
+const closeButton = text => html`<button type="button" data-do="close">${text}</button>`;
 
 // openDialog shows a dialog. submit, if there is one, is called when somebody
 // agrees; its error is shown in the dialog.
@@ -235,7 +262,6 @@ function openDialog(markup, submit) {
 
   const form = dialog.firstChild;
   form.onsubmit = async event => {
-    if (event.submitter.value !== 'yes') return;
     event.preventDefault();
 
     event.submitter.disabled = true;
@@ -243,7 +269,7 @@ function openDialog(markup, submit) {
       await submit(form);
       dialog.close();
     } catch (error) {
-      form.querySelector('[role=alert]').textContent = error.message;
+      render(form.querySelector('[role=alert]'), errorText(error));
     }
     event.submitter.disabled = false;
   };
@@ -254,8 +280,6 @@ function openDialog(markup, submit) {
 // confirmRequeue asks whether to requeue keys, given as {id, state}. It asks
 // for the token, too, if there is none or it is wrong.
 function confirmRequeue(keys) {
-  if (!keys.length) return;
-
   const knownToken = readSetting('token', sessionStorage);
   openDialog(requeueForm(keys, knownToken), form => submitRequeue(form, keys, knownToken));
 }
@@ -274,7 +298,7 @@ function requeueForm(keys, knownToken) {
     <p class="token" ${knownToken && html`hidden`}><label>${t('token')} ${soft(t('tokenHelp'))}
       <input type="password" name="token" autocomplete="off"></label></p>
     <p class="bad" role="alert"></p>
-    <div class="row"><button value="">${t('cancel')}</button>${submit}</div>`;
+    <div class="row">${closeButton(t('cancel'))}${submit}</div>`;
 }
 
 function requeueEffect(keys) {
@@ -300,7 +324,10 @@ async function submitRequeue(form, keys, knownToken) {
 
     load();
   } catch (error) {
-    if (error.status === 401) form.querySelector('.token').hidden = false;
+    if (error.status === 401) {
+      form.querySelector('.token').hidden = false;
+      form.token.focus();
+    }
     throw error;
   }
 }
@@ -310,6 +337,10 @@ async function submitRequeue(form, keys, knownToken) {
 const actions = {
   skip() {
     $('main').focus();
+  },
+
+  close() {
+    $('dialog').close();
   },
 
   reconnect() {
@@ -327,8 +358,13 @@ const actions = {
   },
 
   async copy() {
-    await navigator.clipboard.writeText(location.href);
-    toast(t('copied'));
+    try {
+      await navigator.clipboard.writeText(location.href);
+      toast(t('copied'));
+    } catch {
+      // A page without HTTPS has a clipboard only on localhost.
+      toast(t('notCopied'));
+    }
   },
 
   requeueOne({ dataset: { id, state } }) {
@@ -336,12 +372,13 @@ const actions = {
   },
 
   requeuePicked() {
-    confirmRequeue([...picked].map(([id, state]) => ({ id, state })));
+    confirmRequeue(pickedKeys());
   },
 
   async requeueAll({ dataset: { filters } }) {
-    const { keys } = await getJSON(`api/keys?${filters}&limit=500`);
-    confirmRequeue(keys);
+    const { keys } = await getJSON(`api/keys?${filters}&limit=${maxRequeued}`);
+    if (keys.length) confirmRequeue(keys);
+    else toast(t('noMatch'));
   },
 
   // Clicks on a column cycle through ascending, descending and the default
@@ -369,7 +406,7 @@ const actions = {
       <ul>${Object.entries(texts).map(item)}</ul>
       <label><input type="checkbox" data-shortcuts ${shortcuts && html`checked`}>
         ${t('useShortcuts')}</label>
-      <div class="row"><button value="">${t('close')}</button></div>`);
+      <div class="row">${closeButton(t('close'))}</div>`);
   },
 };
 
@@ -381,7 +418,7 @@ document.addEventListener('click', async event => {
   try {
     await actions[element.dataset.do](element);
   } catch (error) {
-    toast(error.message);
+    toast(errorText(error));
   }
   draw();
 });
@@ -391,7 +428,7 @@ document.addEventListener('input', ({ target }) => {
 
   if (filter) {
     history.replaceState(
-      null,
+      history.state,
       '',
       link('keys', { ...firstPage(route().filters), [filter]: target.value }),
     );
@@ -402,7 +439,7 @@ document.addEventListener('input', ({ target }) => {
     const boxes =
       pick === '*' ? document.querySelectorAll('[data-pick]:not([data-pick="*"])') : [target];
     for (const { dataset } of boxes) {
-      if (target.checked) picked.set(dataset.pick, dataset.state);
+      if (target.checked) picked.add(dataset.pick);
       else picked.delete(dataset.pick);
     }
     draw();
@@ -434,7 +471,7 @@ document.addEventListener('keydown', event => {
     r: () => $('[data-do^=requeue]')?.click(),
     Escape: () => {
       if (isTyping) event.target.blur();
-      else if (route().id) location.hash = keyListURL;
+      else if (route().id) returnTo(keyList);
     },
   };
   const handler = handlers[event.key];
@@ -461,21 +498,25 @@ function moveFocus(offset) {
 
 // ---- Startup
 
+takeToken();
+enter();
+
 let shown = route(); // the view that has been drawn
 
 addEventListener('hashchange', () => {
+  takeToken();
+  enter();
+
   const at = route();
-  const isNewPage = at.view !== shown.view || at.id !== shown.id;
+  const isNewView = at.view !== shown.view || at.id !== shown.id;
+  const isNewPage = isNewView || at.filters.after !== shown.filters.after;
   shown = at;
 
-  if (isNewPage) {
-    picked.clear();
-    scrollTo(0, 0);
+  if (isNewView) picked.clear();
 
-    // This event can come after the shortcut for the search has set the focus.
-    const isSearching = isKeyList(at) && document.activeElement?.type === 'search';
-    if (!isSearching) focusNext ||= 'h1';
-  }
+  // This event can come after the shortcut for the search has set the focus.
+  const isSearching = isKeyList(at) && document.activeElement?.type === 'search';
+  if (isNewPage && !isSearching) focusNext ||= 'h1';
 
   load();
   draw();
@@ -483,10 +524,12 @@ addEventListener('hashchange', () => {
 
 addEventListener('resize', () => live.state && drawWires(live.state));
 
+// The data of a view are refreshed with every second state, beginning with the
+// first one after a gap.
 let states = 0;
 follow(fresh => {
-  if (fresh) states++;
-  if (fresh && states % 2 === 0) load();
+  states = fresh ? states + 1 : 0;
+  if (states % 2 === 1) load();
   draw();
 });
 

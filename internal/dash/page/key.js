@@ -287,7 +287,7 @@ function runView(run) {
 
   return html`<details class="run" data-key="${run.started}" ${isOpen && html`open`}>
     <summary>${soft(clock(run.started))} ${outcome(run)}
-      <span class="cut">${causeSummary(run.causes?.[0])}${moreCauses}</span>
+      <span class="cause">${causeSummary(run.causes?.[0])}${moreCauses}</span>
       <span class="num soft">${waited}</span>
       <span class="num">${t('ranFor', { age: duration(run.duration) })}</span></summary>
     <div class="inside"><ul>${run.causes?.map(causeView)}</ul>${error}</div></details>`;

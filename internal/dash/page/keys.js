@@ -22,7 +22,9 @@ import {
 } from './parts.js';
 
 export const pageSize = 50;
+export const maxRequeued = 500; // by one click; the server has no larger pages
 const states = [
+  'stuck',
   'failing',
   'running',
   'queued',
@@ -38,7 +40,11 @@ const states = [
   'elsewhere',
 ];
 
-export const picked = new Map(); // the states of keys whose boxes are checked, by id
+// picked holds the ids of the keys whose boxes are checked. It never has one
+// that is not on the page, because nobody could see that it is requeued.
+export const picked = new Set();
+
+export const pickedKeys = () => shown.rows.filter(k => picked.has(k.id));
 
 // keysURL returns the address of the data behind the list.
 export const keysURL = ({ from, ...filters }) =>
@@ -53,7 +59,8 @@ export function keysView({ data, url }, filters, state, mayRequeue) {
     : emptyList(data);
 
   const controllers = state.controllers.map(c => c.name);
-  const action = mayRequeue ? requeueButton(data, filters) : readOnlyHint(state);
+  const isCurrent = url === keysURL(filters);
+  const action = mayRequeue ? isCurrent && requeueButton(data, filters) : readOnlyHint(state);
   const hasLeases = state.controllers.some(c => c.leases);
   const chips = ['', ...states]
     .filter(name => name !== 'elsewhere' || hasLeases)
@@ -67,7 +74,14 @@ export function keysView({ data, url }, filters, state, mayRequeue) {
       ${dropdown('controller', t('allControllers'), controllers, filters)}
       <span class="push">${action}</span></div>
     <nav class="chips" aria-label="${t('state')}">${chips}</nav>
+    ${filters.failure && failureFilter(filters)}
     ${list}`;
+}
+
+// failureFilter says that the list has only the keys of one line of the overview.
+function failureFilter(filters) {
+  const href = link('keys', firstPage({ ...filters, failure: '' }));
+  return html`<p class="soft failure">${t('oneFailure')} <a href="${href}">${t('anyFailure')}</a></p>`;
 }
 
 function emptyList(data) {
@@ -108,9 +122,9 @@ function chip(state, { counts }, filters) {
 }
 
 function countKeys(counts) {
-  // A key that fails or misses an object also has a state, so it would be
-  // counted twice.
-  const byState = { ...counts, failing: 0, 'missing-object': 0 };
+  // A key that fails, is stuck or misses an object also has a state, so it
+  // would be counted twice.
+  const byState = { ...counts, failing: 0, stuck: 0, 'missing-object': 0 };
   return Object.values(byState).reduce((sum, n) => sum + n, 0);
 }
 
@@ -120,8 +134,8 @@ export const firstPage = ({ after, from, ...filters }) => filters;
 // requeueButton requeues the checked keys. If none is checked and the filter
 // selects failed keys, it requeues those that match.
 function requeueButton(data, filters) {
-  const failed = /^(parked|retrying|failing)$/.test(filters.state);
-  const n = picked.size || (failed && Math.min(data.matched, 500));
+  const failed = filters.failure || /^(parked|retrying|failing)$/.test(filters.state);
+  const n = picked.size || (failed && Math.min(data.matched, maxRequeued));
   return (
     n > 0 &&
     html`<button data-do="${picked.size ? 'requeuePicked' : 'requeueAll'}"
@@ -151,12 +165,12 @@ function sortableHeader(column, classes, filters) {
     <button class="plain" data-do="sort" data-by="${column}">${t(column)}${arrow}</button></th>`;
 }
 
-const checkbox = (id, label, state) =>
-  html`<input type="checkbox" data-pick="${id}" data-state="${state}" aria-label="${label}">`;
+const checkbox = (id, label) =>
+  html`<input type="checkbox" data-pick="${id}" aria-label="${label}">`;
 
 function row(k, data, mayRequeue) {
   const isSelectable = mayRequeue && !k.left;
-  const box = isSelectable && checkbox(k.id, t('select', { key: title(k.id) }), k.state);
+  const box = isSelectable && checkbox(k.id, t('select', { key: title(k.id) }));
   const hasAge = !k.left && !isOnlyTerminating(k) && k.since;
   const why = k.error ? truncate(k.error) : html`<span class="soft cut">${reason(k)}</span>`;
   const figures = [
@@ -216,6 +230,9 @@ function updateRows(keys, url) {
   }
 
   shown = { url, rows };
+  for (const id of picked) {
+    if (!rows.some(k => k.id === id && !k.left)) picked.delete(id);
+  }
   return rows;
 }
 
@@ -225,7 +242,11 @@ export function syncFields(filters) {
   for (const field of document.querySelectorAll('[data-filter]')) {
     if (field !== document.activeElement) field.value = filters[field.dataset.filter] || '';
   }
-  for (const box of document.querySelectorAll('[data-pick]')) {
-    box.checked = picked.has(box.dataset.pick);
+
+  const [all, ...boxes] = document.querySelectorAll('[data-pick]');
+  for (const box of boxes) box.checked = picked.has(box.dataset.pick);
+  if (all) {
+    all.checked = picked.size > 0 && picked.size === boxes.length;
+    all.indeterminate = picked.size > 0 && !all.checked;
   }
 }

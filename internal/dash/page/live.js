@@ -10,7 +10,8 @@ export const live = { state: undefined, status: 'connecting' };
 let onChange; // called after each state, and each second while there is none
 let events; // the open stream
 let openedAt; // when it was opened
-let lastStateAt; // when the last state came, or when the wait for the first one began
+let lastStateAt; // when the last state came
+let waitingSince; // the same, or when the page became visible if that is later
 
 // silence is how long ago the last state came, in seconds.
 export const silence = () => (Date.now() - lastStateAt) / 1000;
@@ -32,7 +33,7 @@ export function follow(callback) {
 }
 
 function reconnectIfLost() {
-  if (document.hidden || Date.now() - lastStateAt < lostAfter) return;
+  if (document.hidden || Date.now() - waitingSince < lostAfter) return;
 
   live.status = 'lost';
   if (Date.now() - openedAt >= lostAfter) connect();
@@ -41,7 +42,7 @@ function reconnectIfLost() {
 
 function start() {
   live.status = 'connecting';
-  lastStateAt = Date.now();
+  waitingSince = Date.now();
   connect();
   onChange(false);
 }
@@ -56,31 +57,34 @@ export function connect() {
     live.state = JSON.parse(event.data);
     live.status = 'live';
     lastStateAt = Date.now();
+    waitingSince = lastStateAt;
     onChange(true);
   });
 }
 
 // getJSON returns the body of a GET. If the server refuses, it throws an Error
-// with the server's message, status and code.
-export const getJSON = url => readJSON(fetch(url, { signal: AbortSignal.timeout(10000) }));
+// with the server's message, status and code. Other errors have no status.
+export const getJSON = url => fetchJSON(url);
 
 // requeue asks the program to run keys now.
 export const requeue = (keys, token) =>
-  readJSON(
-    fetch('api/requeue', {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json', Authorization: `Bearer ${token}` },
-      body: JSON.stringify({ keys }),
-    }),
-  );
+  fetchJSON('api/requeue', {
+    method: 'POST',
+    headers: {
+      'Content-Type': 'application/json',
+      // A mistyped token may have characters that a header cannot carry.
+      Authorization: `Bearer ${encodeURIComponent(token)}`,
+    },
+    body: JSON.stringify({ keys }),
+  });
 
-async function readJSON(request) {
-  const response = await request;
+async function fetchJSON(url, options) {
+  const response = await fetch(url, { ...options, signal: AbortSignal.timeout(10000) });
   if (response.ok) return response.json();
 
   // An error from a proxy may not be JSON.
   const body = await response.json().catch(() => ({}));
-  const error = new Error(body.error || `${response.status} ${response.statusText}`);
+  const error = new Error(body.error);
   error.status = response.status;
   error.code = body.code;
   throw error;

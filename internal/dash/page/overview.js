@@ -24,15 +24,16 @@ import {
   tone,
   truncate,
 } from './parts.js';
+import { maxRequeued } from './keys.js';
 import { load } from './load.js';
 
-export function overview(state, mayRequeue) {
+export function overview(state, isLive, mayRequeue) {
   const others = [...new Set(state.controllers.flatMap(c => c.others || []))];
   const replicas =
     others.length > 0 && note(t('othersWork', { others: list(others), o: others.length }));
 
   return html`<h1 class="hidden" tabindex="-1">${t('overview')}</h1>
-    <section>${attention(state, mayRequeue)}${replicas}</section>
+    <section>${attention(state, isLive, mayRequeue)}${replicas}</section>
     <section><h2>${flowHeading(state)}</h2>${flow(state)}${limits(state)}</section>
     ${load(state)}
     ${moves(state)}
@@ -41,20 +42,14 @@ export function overview(state, mayRequeue) {
 
 // ---- What needs attention
 
-function attention(state, mayRequeue) {
+function attention(state, isLive, mayRequeue) {
   const alerts = state.attention || [];
   const notices = state.notices || [];
-  if (!alerts.length && !notices.length) return healthSummary(state);
+  if (!alerts.length && !notices.length) return healthSummary(state, isLive);
 
-  // The button requeues all parked keys, so only the first of their alerts has
-  // it.
-  const parked = alerts.filter(a => a.code === 'parked');
-  const parkedKeys = parked.reduce((sum, a) => sum + a.keys + (a.more || 0), 0);
-  const button = html`<button data-do="requeueAll"
-    data-filters="state=parked">${t('requeueN', { n: parkedKeys })}</button>`;
   const item = (alert, index) => {
-    const hasButton = alert === parked[0] && mayRequeue;
-    return alertView(alert, index, state, hasButton && button);
+    const button = mayRequeue && alert.code === 'parked' && requeueButton(alert);
+    return alertView(alert, index, state, button);
   };
 
   const alertList = [
@@ -65,9 +60,12 @@ function attention(state, mayRequeue) {
   return html`${alerts.length > 0 && alertList} ${notices.length > 0 && noticeList}`;
 }
 
+const requeueButton = ({ failure, keys }) => html`<button data-do="requeueAll"
+  data-filters="failure=${failure}">${t('requeueN', { n: Math.min(keys, maxRequeued) })}</button>`;
+
 function alertView(alert, index, state, button) {
   const { heading, why, to } = explain(alert, state);
-  const subject = alert.informer || alert.key || alert.controllers || index;
+  const subject = alert.failure || alert.informer || alert.key || alert.controllers || index;
   const more =
     alert.more > 0 && t(alert.error ? 'andOtherErrors' : 'andMoreKeys', { n: alert.more });
 
@@ -79,8 +77,9 @@ function alertView(alert, index, state, button) {
     <span class="num">${button}</span></li>`;
 }
 
-function healthSummary(state) {
+function healthSummary(state, isLive) {
   const status = (shape, text) => html`<p class="calm">${icon(shape)} ${text}</p>`;
+  if (!isLive) return status('silent', t('healthUnknown'));
 
   const isStarting = state.informers?.some(i => i.state === 'listing' && !i.synced);
   if (isStarting) return status('listing', t('informersList'));
@@ -155,15 +154,13 @@ function explain(alert, state) {
         return { heading: t(`${code}.one`, { key: values.key }), why: error, to: keyPage };
       }
 
-      const filters = {
-        parked: { state: 'parked' },
-        retrying: { state: 'failing' },
-        panic: { q: 'panicked' },
-      };
-      return { heading: t(`${code}.many`, values), why: error, to: link('keys', filters[code]) };
+      const to = link('keys', { failure: alert.failure });
+      return { heading: t(`${code}.many`, values), why: error, to };
     }
-    case 'stuck':
-      return { heading: t('isStuckKey', { key: values.key }), why: t('stuckWhy'), to: keyPage };
+    case 'stuck': {
+      const to = alert.more ? link('keys', { state: 'stuck' }) : keyPage;
+      return { heading: t('isStuckKey', { key: values.key }), why: t('stuckWhy'), to };
+    }
     case 'loop':
       return { heading: t('loops', { key: values.key }), why: loopFacts(alert), to: keyPage };
     case 'looping':
@@ -393,6 +390,7 @@ function controllerBox(c, state) {
 }
 
 const countedStates = [
+  'stuck',
   'failing',
   'parked',
   'waiting',

@@ -204,14 +204,9 @@ export function truncate(text) {
 // causeSummary describes the cause of a run in one line.
 export function causeSummary(cause) {
   if (!cause) return '';
+  if (cause.diff?.length && !cause.read) return fieldChange(cause);
   if (cause.preceded) {
     return html`${soft(t('preceded'))} ${causeSummary({ ...cause, preceded: false })}`;
-  }
-
-  if (cause.diff?.length && !cause.read) {
-    const [field] = cause.diff;
-    const values = `${value(field.old)} → ${value(field.new)}`;
-    return html`${cause.kind} ${field.path} ${values.length < 80 && values} ${soft(cause.by)}`;
   }
 
   if (cause.type === 'retry' && cause.backoff) {
@@ -221,14 +216,38 @@ export function causeSummary(cause) {
   return cause.type === 'watch' || cause.kind ? change(cause) : displayName(cause.type);
 }
 
+// fieldChange shows the first changed field of a cause. If the line is too
+// short, the other parts shrink before the new value does.
+function fieldChange({ kind, by, preceded, diff: [field] }) {
+  const [older, newer] = [value(field.old), value(field.new)];
+  const values = html`<span class="${older.length > 4 && 'cut old'}">${older}</span>
+    <span class="cut new">→ ${newer}</span>`;
+  const what = `${kind} ${field.path}`;
+
+  return html`<span class="field-change">
+    ${preceded && html`<span class="cut soft">${t('preceded')}</span>`}
+    <span class="cut" title="${what}">${what}</span> ${newer.length < 80 && values}
+    ${by && html`<span class="cut soft by" title="${by}">${by}</span>`}</span>`;
+}
+
 // change says what happened to an object, and who changed it if that is known.
 export function change({ event, kind, name, by, read }) {
   let text = by ? 'changedBy' : 'changed';
-  if (event === 'added') text = 'created';
+  if (event === 'added') text = by ? 'createdBy' : 'created';
   if (event === 'deleted' || event === 'unselected') text = event;
 
   const what = t(text, { object: html`${kind} <b>${name}</b>`, who: html`<b>${by}</b>` });
   return read ? t('whichItReads', { change: what }) : what;
+}
+
+// errorText says why a request has failed. The browser's own message is left
+// out, because it differs among browsers and names no cause.
+export function errorText({ name, status, code, message }) {
+  if (name === 'TimeoutError') return t('error.timeout');
+  if (name === 'SyntaxError') return t('error.not-json');
+  if (!status) return t('error.no-connection');
+  if (hasText(`error.${code}`)) return t(`error.${code}`);
+  return t(message ? 'error.refused' : 'error.status', { status: String(status), message });
 }
 
 // loopFacts says how often a key in a loop runs, and what has changed last.

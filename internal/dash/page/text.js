@@ -17,6 +17,10 @@ const texts = {
     'No connection to {program}. What you see is {age} old. Trying to connect again.',
     '与 {program} 的连接已断开。以下是 {age} 前的数据，正在重新连接。',
   ],
+  neverConnected: [
+    'The program does not answer. Trying to connect again.',
+    '程序没有响应，正在重新连接。',
+  ],
   tryNow: ['Try now', '立即重连'],
   notRefreshed: [
     'This could not be refreshed since {time}: {error}',
@@ -28,6 +32,38 @@ const texts = {
   dark: ['dark', '深色'],
   and: [', ', '、'],
   space: [' ', ''], // between sentences
+
+  // Why a request has failed. The last four are codes of the server.
+  'error.no-connection': [
+    'The program cannot be reached. Check that it runs, and that its port is still forwarded.',
+    '无法连接到程序。请确认它仍在运行，端口转发也没有中断。',
+  ],
+  'error.timeout': ['The program has not answered in time.', '程序没有及时响应。'],
+  'error.not-json': [
+    'Something other than the program has answered, such as the login page of a proxy. Reload this page.',
+    '返回的内容不是来自程序，可能是代理的登录页。请刷新本页。',
+  ],
+  'error.status': [
+    'The program or a proxy has answered with HTTP status {status}.',
+    '程序或代理返回了 HTTP 状态码 {status}。',
+  ],
+  'error.refused': ['The program has refused the request: {message}', '程序拒绝了请求：{message}'],
+  'error.bad-token': [
+    'The token is missing or wrong. It changes each time the program starts.',
+    '令牌缺失或不正确。程序每次启动都会生成新的令牌。',
+  ],
+  'error.read-only': [
+    'The dashboard is read-only. Start hark with --dash-actions, or set dash.Options.Actions.',
+    '仪表盘是只读的。请在启动 hark 时加上 --dash-actions，或设置 dash.Options.Actions。',
+  ],
+  'error.unknown-host': [
+    'The dashboard does not answer under this host name. Add it with --dash-host or dash.Options.Hosts.',
+    '仪表盘不接受这个主机名。请用 --dash-host 或 dash.Options.Hosts 添加。',
+  ],
+  'error.foreign-origin': [
+    'The dashboard takes no requeue from this address. Add its host name with --dash-host or dash.Options.Hosts.',
+    '仪表盘不接受来自这个地址的重新入队请求。请用 --dash-host 或 dash.Options.Hosts 添加它的主机名。',
+  ],
 
   // States of keys, informers and controllers
   running: ['Running', '运行中'],
@@ -77,6 +113,10 @@ const texts = {
   // What needs attention
   attention: ['Needs attention', '需要关注'],
   allWell: ['Nothing needs attention.', '没有需要关注的问题。'],
+  healthUnknown: [
+    'Without a connection, it is not known whether anything needs attention.',
+    '连接恢复之前，无法判断是否有需要关注的问题。',
+  ],
   checkedWatches: [
     'Checked: no watch reports a lasting failure.',
     '已检查：没有 watch 报告持续失败。',
@@ -361,6 +401,7 @@ const texts = {
   changedBy: ['{object} changed by {who}', '{who} 修改了 {object}'],
   changed: ['{object} changed', '{object} 有变化'],
   created: ['{object} created', '{object} 已创建'],
+  createdBy: ['{object} created by {who}', '{who} 创建了 {object}'],
   deleted: ['{object} deleted', '{object} 已删除'],
   unselected: ['{object} no longer matches the selectors', '{object} 不再匹配选择器'],
   whichItReads: ['{change}, which it reads', '{change}（此 key 读取了它）'],
@@ -419,6 +460,11 @@ const texts = {
   firstPage: ['Back to the first', '回到开头'],
   noMatch: ['No key matches.', '没有匹配的 key。'],
   clear: ['Clear the filters', '清除筛选'],
+  oneFailure: [
+    'Only the keys of one problem on the overview are listed.',
+    '这里只列出概览中某一个问题涉及的 key。',
+  ],
+  anyFailure: ['Remove this filter', '取消此筛选'],
   noKeys: [
     'No keys are known. Under controller-runtime, only a controller with harkctrl.Wrap shows its objects.',
     '没有已知的 key。在 controller-runtime 下，只有使用 harkctrl.Wrap 的控制器才会显示对象。',
@@ -595,11 +641,15 @@ const texts = {
   asStored: ['as stored, version {version}', '本地缓存，版本 {version}'],
   noObject: ['It is not in the cache.', '缓存中没有该对象。'],
   redacted: [
-    'Values of Secrets are never shown. The code behind REDACTED/ differs when the value does.',
-    'Secret 的值从不显示。REDACTED/ 后的代码随值变化。',
+    'The data and annotations of a Secret are hidden. The code behind REDACTED/ differs when the value does. In labels and errors, only values of 6 bytes or more are found and hidden, and some may be missed.',
+    'Secret 的数据和注解已隐去，REDACTED/ 后的代码随值变化。标签和错误信息里只能识别并隐去 6 字节及以上的值，且可能有遗漏。',
   ],
   copyLink: ['Copy link', '复制链接'],
   copied: ['Link copied', '链接已复制'],
+  notCopied: [
+    'The browser does not allow copying here. Copy the link from the address bar.',
+    '浏览器不允许在此复制，请从地址栏复制链接。',
+  ],
 
   // Requeue
   runNow: ['Run now…', '立即运行…'],

@@ -12,20 +12,22 @@
 // absent. Errors are {"error": "…"} with a status of 400 or more. If a
 // controller does not have a requested key, the error also has a "code":
 // not-synced if the kind has not been listed yet, not-known while its informer
-// fails, and otherwise not-watched.
+// fails, and otherwise not-watched. Other refusals have the codes unknown-host,
+// read-only, foreign-origin and bad-token.
 //
 // A key names the object that a controller reconciles, and a run is one
 // reconcile of a key.
 //
 // api/keys takes these parameters:
 //
-//	state        states, separated by commas; also "failing" and
+//	state        states, separated by commas; also "failing", "stuck" and
 //	             "missing-object": see KeyCounts
 //	controller   only the keys of this controller
 //	namespace    only the keys in this namespace
 //	kind         only the keys of this kind
-//	q            text in the name or the last error; the search includes
-//	             deleted objects whose runs are remembered
+//	failure      only the keys of the problem with this Attention.Failure
+//	q            text in the name or the last error, without the spaces around
+//	             it; the search includes deleted objects whose runs are remembered
 //	sort         urgency, age, tries, duration, next or key
 //	desc         reverses the order
 //	limit        the size of a page: 50 by default, at most 500
@@ -177,6 +179,9 @@ type Attention struct {
 	// names and IDs.
 	Error string    `json:"error,omitempty"`
 	Since time.Time `json:"since,omitzero"`
+	// Failure is set for "panic", "parked" and "retrying". As a parameter of
+	// api/keys, it selects the keys that Keys counts.
+	Failure string `json:"failure,omitempty"`
 
 	// PerSecond holds the rates that led to the code "behind" or "catching-up".
 	// Left is the time that it takes to catch up at these rates.
@@ -304,6 +309,8 @@ type Controller struct {
 	// all-stuck, stopped, or one of these:
 	//
 	//   - backlog: a key has waited for over 10 s, and there is no clear trend.
+	//   - waiting: more keys wait for a cache or the API server than are queued
+	//     or running.
 	//   - standby: this process leads for none of its Leases, or waits for an
 	//     election that Hark does not run. In the latter case, Leases is empty.
 	//   - no-worker: neither this process nor any other is known to lead.
@@ -388,6 +395,8 @@ type KeyCounts struct {
 	// Failing is not a state. It counts the keys that have failed since their
 	// last success and are not parked. They may be retrying, queued or running.
 	Failing int `json:"failing,omitempty"`
+	// Stuck is not a state. It counts the running keys that have Key.Stuck.
+	Stuck int `json:"stuck,omitempty"`
 	// MissingObject is not a state either. It counts the keys whose reconciles
 	// have tried to read an object that is not in the cache.
 	MissingObject int `json:"missing-object,omitempty"`

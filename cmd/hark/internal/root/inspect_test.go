@@ -665,7 +665,10 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 			"rollout/shop/a +waiting .*no answer yet",
 		}},
 		{[]telemetry.Informer{stale}, "zh", []string{"缓存已过期；rollout 有 1 个 key 在等待"}},
-		{nil, "en", []string{"! rollout: 1 key waits for a cache or the API server .*no answer yet"}},
+		{nil, "en", []string{
+			"! rollout: 1 key waits for a cache or the API server .*no answer yet",
+			"rollout +waiting +0", // the state of the controller, and its queue
+		}},
 	} {
 		board := dash.New(dash.Options{})
 		board.Attach(shownKeys{keys: keys, informers: c.informers})
