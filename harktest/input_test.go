@@ -28,6 +28,8 @@ func TestLoad_readsFilesAsEditorsSaveThem(t *testing.T) {
 	for format, text := range map[string]string{
 		"JSON": first + "\r\n" + second + "\r\n",
 		"YAML": "# two maps\r\n" + first + "\r\n---\r\n" + second + "\r\n",
+
+		"YAML with CR": "# two maps\r" + first + "\r---\r" + second + "\r",
 	} {
 		for name, as := range map[string]encoding.Encoding{
 			"UTF-8":            unicode.UTF8,

@@ -78,11 +78,20 @@ func (c *documentCache) parse(in io.Reader) ([]*unstructured.Unstructured, error
 	return documents, err
 }
 
-// parseDocuments returns the non-empty JSON or YAML documents of in. After an
+// lineEnds normalizes line breaks as a YAML parser does. The decoder splits the
+// documents before it parses them, and would miss a "---" after a lone CR.
+var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+
+// parseDocuments returns the non-empty JSON or YAML documents of in. After a syntax
 // error, it returns those that came before it.
 func parseDocuments(in io.Reader) (documents []*unstructured.Unstructured, err error) {
 	toUTF8 := transform.Chain(unicode.BOMOverride(transform.Nop), encoding.UTF8Validator)
-	decoder := yaml.NewYAMLOrJSONDecoder(transform.NewReader(in, toUTF8), yamlBuffer)
+	text, err := io.ReadAll(transform.NewReader(in, toUTF8))
+	if err != nil {
+		return nil, err
+	}
+
+	decoder := yaml.NewYAMLOrJSONDecoder(strings.NewReader(lineEnds.Replace(string(text))), yamlBuffer)
 	for {
 		// The decoder would turn each number into a float64, which rounds large
 		// integers.
