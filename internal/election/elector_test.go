@@ -648,28 +648,33 @@ func TestElector_hintsAtWhyALeaseCannotBeCreated(t *testing.T) {
 	}
 }
 
-func TestElector_hintsAtTheCredentialsAfterA401(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := rig.New(t)
-		var logged logtest.Buffer
-		elector := must.Get(replicas.New(r.Client, replicas.Options{Namespace: "default", Name: "x"}))
-		manager := r.ManagerWith(hark.ManagerOptions{Replicas: elector, Logger: logged.Logger()})
-		rig.Start(t, hark.New(manager, rig.Idle))
-		rig.Settle(time.Minute)
+func TestElector_hintsAtTheCauseOfARefusal(t *testing.T) {
+	for code, hint := range map[int]string{
+		http.StatusUnauthorized: "renew the credentials.*restart",
+		http.StatusForbidden:    "RBAC must allow",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := rig.New(t)
+			var logged logtest.Buffer
+			elector := must.Get(replicas.New(r.Client, replicas.Options{Namespace: "default", Name: "x"}))
+			manager := r.ManagerWith(hark.ManagerOptions{Replicas: elector, Logger: logged.Logger()})
+			rig.Start(t, hark.New(manager, rig.Idle))
+			rig.Settle(time.Minute)
 
-		// The Lease is lost after 12 s.
-		r.Inject(harktest.Fault{Code: http.StatusUnauthorized})
-		r.CloseWatches()
-		rig.Settle(time.Minute)
-		for _, want := range []string{
-			`lease cannot be used.*hint="renew the credentials.*restart`,
-			`lease lost.*hint="renew the credentials.*restart`,
-		} {
-			if !regexp.MustCompile(want).MatchString(logged.String()) {
-				t.Errorf("no line matches %s:\n%s", want, logged.String())
+			// The Lease is lost after 12 s.
+			r.Inject(harktest.Fault{Code: code})
+			r.CloseWatches()
+			rig.Settle(time.Minute)
+			for _, want := range []string{
+				`lease cannot be used.*hint="` + hint,
+				`lease lost.*hint="` + hint,
+			} {
+				if !regexp.MustCompile(want).MatchString(logged.String()) {
+					t.Errorf("no line matches %s:\n%s", want, logged.String())
+				}
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestElector_logsItsOfferOnceWhileRenewalsFail(t *testing.T) {
