@@ -3,12 +3,11 @@ package httpapi
 import (
 	"cmp"
 	"fmt"
-	"mime"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/munnerz/goautoneg"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -70,7 +69,6 @@ func supportedMediaTypes(k *kind.Kind) []string {
 type acceptClause struct {
 	mediaType string
 	params    map[string]string
-	quality   float64 // the parameter q; the highest is preferred
 }
 
 // isWildcard reports whether the clause accepts all of the server's encodings.
@@ -79,31 +77,12 @@ func (c acceptClause) isWildcard() bool {
 }
 
 // parseAccept returns the valid clauses of an Accept header, the most preferred
-// one first.
+// one first. It uses the parser of a real server, and so has its order.
 func parseAccept(header string) []acceptClause {
 	var clauses []acceptClause
-	for text := range strings.SplitSeq(header, ",") {
-		mediaType, params, err := mime.ParseMediaType(text)
-		if err != nil {
-			continue
-		}
-
-		clause := acceptClause{mediaType: mediaType, params: params, quality: 1}
-		if q, err := strconv.ParseFloat(params["q"], 64); err == nil {
-			clause.quality = q
-		}
-		clauses = append(clauses, clause)
+	for _, c := range goautoneg.ParseAccept(header) {
+		clauses = append(clauses, acceptClause{mediaType: c.Type + "/" + c.SubType, params: c.Params})
 	}
-
-	slices.SortStableFunc(clauses, func(a, b acceptClause) int {
-		switch {
-		case a.quality > b.quality:
-			return -1
-		case a.quality < b.quality:
-			return 1
-		}
-		return 0
-	})
 	return clauses
 }
 
