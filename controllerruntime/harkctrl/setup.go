@@ -90,7 +90,7 @@ func (r wrapperRunnable) Start(ctx context.Context) error {
 // if the manager or the controller stops in that time.
 func (w *Wrapper) checkController(ctx context.Context) error {
 	if sleep.For(ctx, setupGrace) != nil || chans.IsClosed(w.stopped) {
-		return nil //nolint:nilerr // a stop is no mistake in the setup
+		return nil // a stop is no mistake in the setup
 	}
 
 	if w.started.Load() == nil {

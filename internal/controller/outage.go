@@ -113,7 +113,7 @@ func IsOutage(err error) bool {
 // reconcile should return. err may be nil.
 func (c *Controller) WaitIfOutage(ctx context.Context, r *Reconcile, err error) error {
 	isTemporary := func(inner error) bool {
-		_, isRequest := inner.(*RequestError) //nolint:errorlint // consistsOf unwraps
+		_, isRequest := inner.(*RequestError) // consistsOf unwraps
 		return (isRequest && IsOutage(inner)) || isNotYet(inner)
 	}
 

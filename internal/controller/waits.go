@@ -159,7 +159,7 @@ func IsWait(err error) bool {
 // isNotYet reports whether err itself is a *watch.NotYetError. It does not look
 // at wrapped errors.
 func isNotYet(err error) bool {
-	_, ok := err.(*watch.NotYetError) //nolint:errorlint // consistsOf unwraps
+	_, ok := err.(*watch.NotYetError) // consistsOf unwraps
 	return ok
 }
 
@@ -172,7 +172,7 @@ func consistsOf(err error, matches func(error) bool) bool {
 	}
 
 	var wrapped []error
-	switch wrapper := err.(type) { //nolint:errorlint // this is the unwrapping
+	switch wrapper := err.(type) { // this is the unwrapping
 	case interface{ Unwrap() []error }:
 		wrapped = wrapper.Unwrap()
 	case utilerrors.Aggregate:

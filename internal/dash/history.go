@@ -105,7 +105,7 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 	// Asking a redact.Error for its text starts the search for Secrets, which
 	// would delay the worker that calls this function. So keep its message, which
 	// errorText searches on demand. The error itself may be of any size.
-	//nolint:errorlint // an error that wraps it has a text of its own
+	// It is not unwrapped, because an error that wraps it has a text of its own.
 	if redacted, ok := ended.Err.(*redact.Error); ok {
 		run.redactedError = redacted.Message()
 		run.rawError = truncate(redacted.Cause.Error())
