@@ -33,9 +33,9 @@ type Scope struct {
 }
 
 // Words returns the values that tell one use of "hark run" from another in the
-// same cluster. They are hashed into the default names of the Lease and the
-// field manager. Any change to the result, even a further empty word, would
-// rename those for existing deployments.
+// same cluster. They are hashed into the default name of the field manager. Any
+// change to the result, even a further empty word, would rename that for existing
+// deployments.
 func (s Scope) Words() []string {
 	words := []string{s.Types, s.Namespace, s.Selector, s.FieldSelector}
 	if s.NamespaceSelector != "" {

@@ -24,7 +24,7 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.createConfigMap("a", "1")
 		c.Inject(harktest.Fault{Resource: "leases", Code: 403, Message: "no leases for you"})
-		hark := c.run("configmaps", flag, "--", program(t, "quiet")).listens(1)
+		hark := c.run("configmaps", flag, leaseNameFlag, "--", program(t, "quiet")).listens(1)
 		hark.says("no leases for you")
 
 		hark.cancel(cmdutil.ErrTimeUp)
@@ -37,7 +37,7 @@ func TestRun_failsIfNoProcessWasKnownToWork(t *testing.T) {
 
 func TestRun_doesNotBlameRBACForAMissingLeaseNamespace(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	hark := c.run("configmaps", "--leader-elect", "--leader-elect-resource-namespace", "missing",
+	hark := c.run("configmaps", "--leader-elect", leaseNameFlag, "--leader-elect-resource-namespace", "missing",
 		"--", program(t, "quiet")).listens(1)
 	hark.says("try: create the Lease's namespace")
 

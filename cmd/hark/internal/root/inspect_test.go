@@ -404,7 +404,7 @@ func TestInspect_doesNotListAChangeThatTheFormerLeaderHasRun(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("settings", "1")
 	command := []string{
-		"configmaps", "--leader-elect", "--on", "update", "--when", `object.data.n == "2"`,
+		"configmaps", "--leader-elect", leaseNameFlag, "--on", "update", "--when", `object.data.n == "2"`,
 		"--dash", "127.0.0.1:0", "--", program(t, "by-name"),
 	}
 

@@ -118,11 +118,11 @@ func TestPluginHint_isGivenWhenAWatchCannotReconnect(t *testing.T) {
 func TestPluginHint_isGivenWhenARequestOfRunFails(t *testing.T) {
 	randtest.SkipIfShort(t) // it waits for a renewal of the Lease
 
-	for _, flag := range []string{"--finalizer=example.com/x", "--leader-elect"} {
+	for _, flag := range []string{"--finalizer=example.com/x", "--leader-elect " + leaseNameFlag} {
 		t.Run(flag, func(t *testing.T) {
 			c := newPluginCluster(t, "cat")
 			c.logIn()
-			hark := c.run("configmaps", flag, "--", "echo", "ran")
+			hark := c.run(strings.Fields("configmaps " + flag + " -- echo ran")...)
 			c.createConfigMap("a", "1")
 			hark.prints("ran")
 

@@ -202,7 +202,7 @@ func TestFinalizer_staysOnAnObjectWithARefusedNameUntilItsCleanup(t *testing.T) 
 
 func TestFinalizer_ignoresFilters(t *testing.T) {
 	for _, flags := range []string{
-		"--on=add", "--on=delete,unselect", "--when=false", "--when=false --leader-elect",
+		"--on=add", "--on=delete,unselect", "--when=false", "--when=false --leader-elect " + leaseNameFlag,
 	} {
 		t.Run(flags, func(t *testing.T) {
 			c := newFinalizerCluster(t)

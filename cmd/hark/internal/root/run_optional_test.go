@@ -63,8 +63,8 @@ func TestRelatedOptional_followsATypeThatComesAndGoes(t *testing.T) {
 		{"namespace", "Namespaced", "-n shop"},
 		{"namespace", "Namespaced", selectWeb},
 		{"all", "Namespaced", selectWeb},
-		{"all", "Namespaced", "-A --shards 2 --divide-cache"},
-		{"namespace", "Namespaced", "-A --shards 2 --divide-cache"},
+		{"all", "Namespaced", "-A --shards 2 --divide-cache " + leaseNameFlag},
+		{"namespace", "Namespaced", "-A --shards 2 --divide-cache " + leaseNameFlag},
 		{"all", "Cluster", "-n default,shop"},
 		{"all", "Cluster", selectWeb},
 	}

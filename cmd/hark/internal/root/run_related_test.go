@@ -59,7 +59,7 @@ func (c *cluster) createSecret(namespace, name string, owners ...metav1.OwnerRef
 }
 
 func TestRelated_runsTheObjectsOfEachRelation(t *testing.T) {
-	for _, flags := range []string{"", "--stream", "--leader-elect", "--shards=2"} {
+	for _, flags := range []string{"", "--stream", "--leader-elect " + leaseNameFlag, "--shards=2 " + leaseNameFlag} {
 		t.Run(flags, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			a, b := pod("a"), pod("b")

@@ -7,22 +7,27 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
+// leaseNameFlag names the Lease, which leader election requires.
+const leaseNameFlag = "--leader-elect-resource-name=x"
+
 func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	command := []string{"configmaps", "--leader-elect", "--", program(t, "env")}
+	command := []string{"configmaps", "--leader-elect", leaseNameFlag, "--", program(t, "env")}
 
 	first := c.run(command...)
 	first.prints("configmaps/default/a takeover")
@@ -40,15 +45,7 @@ func TestRun_handsOverToTheProcessThatStandsBy(t *testing.T) {
 		t.Errorf("the second process does not say when the lease has moved:\n%s", second.err)
 	}
 
-	lease := regexp.MustCompile(
-		`Lease (default/hark-configmaps-\S+-[0-9a-f]{8}): released, another process may work\n`)
-	named := lease.FindStringSubmatch(first.err.String())
-	if named == nil {
-		t.Fatalf("the first process does not say that it has released its lease:\n%s", first.err)
-	}
-	if !strings.Contains(second.err.String(), named[1]) {
-		t.Errorf("the second process has another lease than %s:\n%s", named[1], second.err)
-	}
+	first.says("Lease default/x: released, another process may work\n")
 
 	if code := second.interrupt(); code != cmdutil.ExitDone {
 		t.Errorf("exit %d; want 0\n%s", code, second.err)
@@ -89,6 +86,8 @@ func TestRun_showsWhyNoProcessWorks(t *testing.T) {
 
 func TestRun_rejectsFlagsThatConflictWithReplicas(t *testing.T) {
 	for flags, want := range map[string]string{
+		"--leader-elect":           "error: --leader-elect and --shards need --leader-elect-resource-name\n",
+		"--shards 2":               "try: add --leader-elect-resource-name NAME",
 		"--leader-elect --once":    "error: --once cannot be used with --leader-elect",
 		"--leader-elect --state s": "error: --state cannot be used with --leader-elect",
 		"--leader-elect --dry-run": "error: --dry-run runs nothing",
@@ -190,7 +189,7 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 		c.createConfigMap(name, "1")
 	}
 
-	hark := c.run("configmaps", "--leader-elect", "--health", addr, "--", program(t, "by-name"))
+	hark := c.run("configmaps", "--leader-elect", leaseNameFlag, "--health", addr, "--", program(t, "by-name"))
 	hark.says("held by this process since ")
 	hark.prints("default/again ADDED, try 3 | done")
 	hark.says("default/parks ADDED: parked")
@@ -258,31 +257,10 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 	}
 }
 
-func TestLease_differsBetweenDifferentSelections(t *testing.T) {
-	c := newCluster(t, harktest.Options{})
-	names := map[string]bool{}
-	for _, args := range [][]string{
-		{"configmaps"},
-		{"configmaps", "-l", "a=b"},
-		{"configmaps", "-A"},
-		{"secrets"},
-		{"configmaps", "one"},
-	} {
-		hark := c.run(append(args, "--leader-elect", "--", program(t, "quiet"))...)
-		hark.says("held by this process since ")
-		hark.interrupt()
-		names[regexp.MustCompile(`Lease \S+: held`).FindString(hark.err.String())] = true
-	}
-
-	if len(names) != 5 {
-		t.Errorf("the leases are %v; want 5", names)
-	}
-}
-
 func TestRun_endsItsRunsAndFailsWithoutTheLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	hark := c.run("configmaps", "--leader-elect",
+	hark := c.run("configmaps", "--leader-elect", leaseNameFlag,
 		"--leader-elect-lease-duration", "3s", "--leader-elect-renew-deadline", "600ms",
 		"--leader-elect-retry-period", "200ms", "--grace", "1h", "--", program(t, "endless"))
 	hark.prints("| begun\n")
@@ -292,14 +270,13 @@ func TestRun_endsItsRunsAndFailsWithoutTheLease(t *testing.T) {
 		t.Errorf("exit %d; want 1, and no release:\n%s", code, hark.err)
 	}
 	hark.says("configmaps/default/a ADDED: ended after ")
-	hark.says("error: this process has lost its Lease, and must be restarted: default/")
-	hark.says(": it was not renewed in time: the store is away\n")
+	hark.says("error: this process has lost its Lease, and must be restarted: default/x: it was not renewed in time: the store is away\n")
 }
 
 func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("fails", "1")
-	r := c.run("configmaps", "--leader-elect", "--grace", "100ms", "--", program(t, "by-name"))
+	r := c.run("configmaps", "--leader-elect", leaseNameFlag, "--grace", "100ms", "--", program(t, "by-name"))
 	r.says("configmaps/default/fails ADDED")
 
 	if err := c.Delete(t.Context(), &corev1.ConfigMap{
@@ -324,7 +301,7 @@ func TestRun_doesNotBlameAFullBacklogOnTheFailover(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("first", "1")
-	hark := c.run("configmaps", "--leader-elect", "--grace", "1m", "--",
+	hark := c.run("configmaps", "--leader-elect", leaseNameFlag, "--grace", "1m", "--",
 		"sh", "-c", "echo begun; until [ -e resume ]; do sleep 0.1; done")
 	hark.prints("| begun\n")
 
@@ -344,5 +321,23 @@ func TestRun_doesNotBlameAFullBacklogOnTheFailover(t *testing.T) {
 	code := hark.interrupt()
 	if code != cmdutil.ExitError || !strings.Contains(hark.err.String(), want) {
 		t.Errorf("exit %d; want 1, and %q in:\n%s", code, want, hark.err)
+	}
+}
+
+// Other names would give an existing job two leaders during its next rollout.
+func TestManifest_keepsTheNamesOfItsLeases(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	_, out, _ := c.manifestPod("--shards 3")
+
+	var names []string
+	for _, document := range strings.Split(out, "---\n")[1:] {
+		var object metav1.PartialObjectMetadata
+		c.do(yaml.Unmarshal([]byte(document), &object))
+		if object.Kind == "Lease" {
+			names = append(names, object.Name)
+		}
+	}
+	if want := []string{"job", "job-1", "job-2"}; !slices.Equal(names, want) {
+		t.Errorf("the Leases are %q; want %q", names, want)
 	}
 }

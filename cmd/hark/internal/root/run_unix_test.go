@@ -194,7 +194,7 @@ func TestRun_waitsForTheKillOfItsProgramsAndReleasesTheLease(t *testing.T) {
 	randtest.SkipIfShort(t)
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
-	hark := c.separate("ignoresTerm", "--leader-elect", "--grace", "1ms")
+	hark := c.separate("ignoresTerm", "--leader-elect", leaseNameFlag, "--grace", "1ms")
 	first, second := hark.line(), hark.line()
 
 	signalTo(t, hark.cmd, syscall.SIGTERM)

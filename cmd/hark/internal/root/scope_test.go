@@ -116,7 +116,7 @@ func TestNamespaceSelector_watchFailsIfANamespaceWasNeverListed(t *testing.T) {
 
 func TestNamespaceSelector_runFollowsLabelsWithoutADeletion(t *testing.T) {
 	for _, flags := range []string{
-		"", "--leader-elect", "-l on --on add,update,delete,unselect", "--related owned=secrets",
+		"", "--leader-elect " + leaseNameFlag, "-l on --on add,update,delete,unselect", "--related owned=secrets",
 	} {
 		t.Run(flags, func(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
@@ -396,7 +396,7 @@ func TestDivideCache_givesClusterScopedObjectsTheirRelatedOnes(t *testing.T) {
 		)
 	}
 
-	args := "namespaces -l team --shards 4 --divide-cache --leader-elect-retry-period 50ms " +
+	args := "namespaces -l team --shards 4 --divide-cache --leader-elect-retry-period 50ms " + leaseNameFlag + " " +
 		"--related namespace=configmaps --related owned=secrets"
 	first := c.runRelated(args)
 	first.printsTimes(tenants, "ADDED |")

@@ -104,13 +104,13 @@ func TestRun_namesASlowPatchOfItsFinalizer(t *testing.T) {
 func TestRun_doesNotCallAnUnreadLeaseFree(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	defer c.Inject(harktest.Fault{Resource: "leases", Silent: true})()
-	hark := c.run("configmaps", "--leader-elect", "--", program(t, "quiet"))
+	hark := c.run("configmaps", "--leader-elect", leaseNameFlag, "--", program(t, "quiet"))
 	hark.says("this process runs nothing: waiting for the server to return the lease\n")
 }
 
 func TestRun_namesASlowReleaseOfItsLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	hark := c.impatient("run", "configmaps", "--leader-elect", "--", program(t, "quiet"))
+	hark := c.impatient("run", "configmaps", "--leader-elect", leaseNameFlag, "--", program(t, "quiet"))
 	hark.says("held by this process")
 
 	lift := c.Inject(harktest.Fault{Verb: "update", Resource: "leases", Silent: true})
