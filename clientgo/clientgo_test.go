@@ -31,8 +31,8 @@ func selecting(labels, fields string) func(*metav1.ListOptions) {
 	}
 }
 
-func TestUse_showsOwnWritesThroughListersBeforeTheWatch(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+func TestReadYourWrites_showsWritesThroughListersBeforeTheWatch(t *testing.T) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Build("default", selecting("v!=out", "metadata.name!=out"),
 			informers.WithTransform(contract.AppendT))
 		events := w.Handle()
@@ -46,7 +46,7 @@ func TestUse_showsOwnWritesThroughListersBeforeTheWatch(t *testing.T) {
 		w.Put("new=2", "changed=2", "enters=2", "leaves=out", "out=2", "kube-system/other=2")
 		w.Delete("gone")
 		const after = "[changed=2t enters=2t new=2t]"
-		contract.Expect(w, w.Differs("[changed=1t gone=1t leaves=1t]", after),
+		contract.Expect(w, w.ByChoice("[changed=1t gone=1t leaves=1t]", after),
 			contract.ShowAll(w.Lister.List(labels.Everything())))
 		contract.Expect(w, "[]", events.Take())
 
@@ -59,7 +59,7 @@ func TestUse_showsOwnWritesThroughListersBeforeTheWatch(t *testing.T) {
 }
 
 func TestUse_neverGoesBackToAnOlderState(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Start()
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: 2 * time.Second})
 
@@ -70,7 +70,7 @@ func TestUse_neverGoesBackToAnOlderState(t *testing.T) {
 			rig.Settle(time.Second)
 			seen = append(seen, w.Cached())
 		}
-		contract.Expect(w, w.Differs("[] [a=0] [a=1] [a=2]", "[a=0] [a=1] [a=2] [a=3]"), seen...)
+		contract.Expect(w, w.ByChoice("[] [a=0] [a=1] [a=2]", "[a=0] [a=1] [a=2] [a=3]"), seen...)
 	})
 }
 
@@ -191,7 +191,7 @@ func TestUse_refusesAShardSelector(t *testing.T) {
 	}
 }
 
-func TestUse_logsOnceIfItLacksOwnWritesAndTheLowPeak(t *testing.T) {
+func TestUse_logsOnceIfItLacksTheLowPeak(t *testing.T) {
 	const text = "can need more memory than in client-go"
 	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
 		w.Start()
@@ -203,8 +203,8 @@ func TestUse_logsOnceIfItLacksOwnWritesAndTheLowPeak(t *testing.T) {
 		contract.Expect(w, want, contract.Logged.TakeCount(text))
 	})
 
-	// A wrapper around the client might change objects, so it has no
-	// read-your-writes even with WrapConfig.
+	// A wrapper around the client might change objects, so the informer cannot
+	// read its responses even with WrapConfig.
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
 		type wrapper struct{ typedcorev1.PodInterface }

@@ -1,8 +1,7 @@
 package clientgo_test
 
-// These tests show where a program behaves differently on Hark than on
-// client-go, and that each remedy in the guide works. World.Differs takes the
-// result on client-go first, and then the result on Hark.
+// These tests show what clientgo.ReadYourWrites changes, how changes to cached
+// objects are lost, and that each remedy in the guides works.
 
 import (
 	"runtime"
@@ -26,18 +25,14 @@ import (
 )
 
 // Seeing your write does not mean that the cache has earlier changes of other
-// objects. Without WrapConfig it does, because only the watch fills the cache.
+// objects. By default it does, because only the watch fills the cache.
 func TestOrder_aMarkerOvertakesEarlierChanges(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		startWithLateWatches(w)
 		rig.Must(w, w.Server.Create(w.Context(), contract.Object("earlier=1")))
 
-		want := "[earlier=1 marker=1]"
-		if w.IsHark && !w.IsUnwrapped {
-			want = "[marker=1]"
-		}
-		contract.Expect(w, want, listAfterMarker(w))
-		contract.Expect(w, w.Differs("false", "true"), hasHarksInformer(w))
+		contract.Expect(w, w.ByChoice("[earlier=1 marker=1]", "[marker=1]"), listAfterMarker(w))
+		rig.WantEqual(w.T, hasHarksInformer(w), w.IsHark)
 	})
 }
 
@@ -64,44 +59,20 @@ func TestOrder_aLivingChildLooksLikeAnOrphan(t *testing.T) {
 			rig.Must(w, api.Delete(w.Context(), "child", *ifUnchanged))
 		}
 
-		want := "<nil>"
-		if w.IsHark && !w.IsUnwrapped {
-			want = `configmaps "child" not found`
-		}
+		want := w.ByChoice("<nil>", `configmaps "child" not found`)
 		contract.Expect(w, want, w.Server.Get(w.Context(), contract.Object("child")))
 	})
 }
 
-// This is the guide's way to keep client-go's order. Unlike leaving out WrapConfig,
-// it keeps the low peak too: see TestRoutes_differInWhetherTheyHoldAWholeList.
-func TestOrder_isKeptIfOnlyTheInformersHaveAWrappedClient(t *testing.T) {
-	for _, b := range contract.Wrapped {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
-			config := w.Server.Config()
-			w.Client = kubernetes.NewForConfigOrDie(config)
-			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
-			reader := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(config))
-			rig.Must(t, clientgo.Use(w.Factory, reader.CoreV1().ConfigMaps(""), nil))
-			w.Lister = w.Factory.Core().V1().ConfigMaps().Lister()
-			startWithLateWatches(w)
-
-			rig.Must(t, w.Server.Create(t.Context(), contract.Object("earlier=1")))
-			contract.Expect(t, "[earlier=1 marker=1]", listAfterMarker(w))
-			contract.Expect(t, "true []", hasHarksInformer(w), contract.Logged.Take())
-		})
-	}
-}
-
 // The client that is passed to Use decides for its kind. Here ConfigMaps keep
 // their order, while Secrets show writes at once.
-func TestOrder_isKeptForAKindWithAnUnwrappedClient(t *testing.T) {
-	for _, b := range contract.Wrapped {
+func TestOrder_isKeptForAKindWithAClientFromWrapConfig(t *testing.T) {
+	for _, b := range contract.WithOwnWrites {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, contract.Hark)
-			unwrapped := kubernetes.NewForConfigOrDie(w.Server.Config())
+			plain := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(w.Server.Config()))
 			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
-			rig.Must(t, clientgo.Use(w.Factory, unwrapped.CoreV1().ConfigMaps(""), nil))
+			rig.Must(t, clientgo.Use(w.Factory, plain.CoreV1().ConfigMaps(""), nil))
 			rig.Must(t, clientgo.Use(w.Factory, w.Client.CoreV1().Secrets(""), nil))
 			kinds := w.Factory.Core().V1()
 			w.Lister = kinds.ConfigMaps().Lister()
@@ -110,7 +81,6 @@ func TestOrder_isKeptForAKindWithAnUnwrappedClient(t *testing.T) {
 			rig.Must(t, w.Server.Create(t.Context(), contract.Object("earlier=1")))
 			contract.Expect(t, "[earlier=1 marker=1]", listAfterMarker(w))
 			contract.Expect(t, "true", hasHarksInformer(w))
-			contract.Expect(t, "1", contract.Logged.TakeCount("only when the watch brings them"))
 
 			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
 			_, err := w.Client.CoreV1().Secrets("default").
@@ -125,7 +95,7 @@ func TestOrder_isKeptForAKindWithAnUnwrappedClient(t *testing.T) {
 // expects the Secret. The remedy is to port both kinds.
 func TestOrder_aKindThatIsNotPortedIsOvertaken(t *testing.T) {
 	for _, portsSecrets := range []bool{false, true} {
-		contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 			api := w.Client.CoreV1()
 			if w.IsHark && portsSecrets {
 				rig.Must(w, clientgo.Use(w.Factory, api.Secrets(""), nil))
@@ -139,34 +109,34 @@ func TestOrder_aKindThatIsNotPortedIsOvertaken(t *testing.T) {
 			contract.Expect(w, "[marker=1]", listAfterMarker(w))
 
 			want := "[default/a]"
-			if w.IsHark && !portsSecrets {
-				want = "[]"
+			if !portsSecrets {
+				want = w.ByChoice(want, "[]")
 			}
 			contract.Expect(w, want, secrets.ListKeys())
 		})
 	}
 }
 
-// The remedy is to make all clients from one result of WrapConfig.
+// The remedy is to make all clients from one result of ReadYourWrites.
 func TestOrder_aClientFromAnotherConfigIsOvertaken(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		startWithLateWatches(w)
 		for name, clientset := range map[string]kubernetes.Interface{
 			"same":      kubernetes.NewForConfigOrDie(w.Config),
 			"unwrapped": kubernetes.NewForConfigOrDie(w.Server.Config()),
-			"separate":  kubernetes.NewForConfigOrDie(clientgo.WrapConfig(w.Server.Config())),
+			"separate":  kubernetes.NewForConfigOrDie(clientgo.ReadYourWrites(w.Server.Config())),
 		} {
 			_, err := clientset.CoreV1().ConfigMaps("default").
 				Create(w.Context(), contract.Object(name+"=1"), metav1.CreateOptions{})
 			rig.Must(w, err)
 		}
 
-		want := w.Differs("[marker=1 same=1 separate=1 unwrapped=1]", "[marker=1 same=1]")
+		want := w.ByChoice("[marker=1 same=1 separate=1 unwrapped=1]", "[marker=1 same=1]")
 		contract.Expect(w, want, listAfterMarker(w))
 	})
 }
 
-// The remedy is to delete the objects one by one, or to wrap only the informers' config.
+// The remedy is to delete the objects one by one.
 func TestOrder_deleteCollectionIsOvertaken(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Put("single=1", "collective=1")
@@ -175,10 +145,7 @@ func TestOrder_deleteCollectionIsOvertaken(t *testing.T) {
 		rig.Must(w, w.Client.CoreV1().ConfigMaps("default").
 			DeleteCollection(w.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
 
-		want := "[marker=1]"
-		if w.IsHark && !w.IsUnwrapped {
-			want = "[collective=1 marker=1]"
-		}
+		want := w.ByChoice("[marker=1]", "[collective=1 marker=1]")
 		contract.Expect(w, want, listAfterMarker(w))
 	})
 }
@@ -198,7 +165,7 @@ func TestMutation_ofAHandlerIsLost(t *testing.T) {
 
 		<-held
 		runtime.GC()
-		contract.Expect(w, w.Differs("[a=default]", "[a=]"), w.Cached())
+		contract.Expect(w, w.Differs("mutation", "[a=default]", "[a=]"), w.Cached())
 	})
 }
 
@@ -235,7 +202,7 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			backends := []contract.Backend{contract.Wrapped[0], contract.Fakes[0]}
 			contract.OnBoth(t, backends, func(w *contract.World) {
-				contract.Expect(w, w.Differs(c.clientGo, c.hark), contract.DetectorPanics(w.T, func() {
+				contract.Expect(w, w.Differs("mutation", c.clientGo, c.hark), contract.DetectorPanics(w.T, func() {
 					w.Put("a=")
 					c.program(w)
 					rig.Settle(time.Second)
@@ -243,34 +210,6 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Hark stores each object of the first list as it arrives. The remedy is to read
-// only after WaitForCacheSync, and to add a handler that reads only then.
-func TestFirstList_isPartlyVisibleBeforeHasSynced(t *testing.T) {
-	streaming := []contract.Backend{{Title: "server"}, {Title: "unwrapped", IsUnwrapped: true}}
-	contract.OnBoth(t, streaming, func(w *contract.World) {
-		w.Put("a=1", "b=1", "c=1")
-		lift := w.Server.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 2})
-		events := w.Handle()
-		w.Start()
-		rig.Settle(time.Second)
-
-		contract.Expect(w, "false", w.Informer.HasSynced())
-		contract.Expect(w, w.Differs("[]", "[a=1 b=1]"), w.Cached())
-		contract.Expect(w, w.Differs("0", "2"), len(events.Take()))
-
-		lift()
-		w.Factory.WaitForCacheSync(w.Context().Done())
-		contract.Expect(w, "[a=1 b=1 c=1]", w.Cached())
-
-		var sizes []int
-		w.Add(cache.ResourceEventHandlerFuncs{AddFunc: func(any) {
-			sizes = append(sizes, len(w.Store.List()))
-		}})
-		rig.Settle(time.Second)
-		contract.Expect(w, "[3 3 3]", sizes)
-	})
 }
 
 // hasHarksInformer reports whether Hark caches the ConfigMaps, which is what saves

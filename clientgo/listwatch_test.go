@@ -158,7 +158,7 @@ func contentOf(informer cache.SharedIndexInformer) map[string]any {
 }
 
 func TestListWatch_holdsWhatClientGoWillHold(t *testing.T) {
-	for _, b := range contract.Wrapped {
+	for _, b := range contract.WithOwnWrites {
 		for _, s := range subjects {
 			for _, reader := range contract.ClientTypes {
 				contract.RunInBubble(t, b.Title+"/"+s.kind.Kind+"/"+reader, func(t *testing.T) {
@@ -209,7 +209,7 @@ func compareWithClientGo(w *contract.World, s subject, reader string) {
 
 func TestListWatch_appliesAFieldSelectorToOwnWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
 		client := w.Dynamic.Resource(subjects[0].resource()).Namespace("default")
 		lw := clientgo.ListWatch(client, selecting("", "type=in"))
 		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, nil, 0, nil))

@@ -3,6 +3,7 @@ package clientgo_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 )
 
 // These are the rows of the guide's table. The peak of memory is low if the
-// informer stores the first objects while the rest of the list is still on its way.
+// informer transforms the first objects while the rest of the list is still on its way.
 func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 	for route, isLow := range map[string]struct{ withStreaming, without bool }{
 		"Use":                    {true, true},
@@ -39,6 +40,11 @@ func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 				w.Server.Inject(harktest.Fault{BytesPerSecond: 1000})
 
 				informer := informerByRoute(w, route)
+				var hasBegun atomic.Bool
+				rig.Must(t, informer.SetTransform(func(object any) (any, error) {
+					hasBegun.Store(true)
+					return object, nil
+				}))
 				go informer.RunWithContext(t.Context())
 				rig.Settle(50 * time.Second)
 
@@ -46,8 +52,7 @@ func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 				if b.IsOld {
 					want = isLow.without
 				}
-				hasBegun := len(informer.GetStore().ListKeys()) > 0
-				contract.Expect(t, fmt.Sprint(want, false), hasBegun, informer.HasSynced())
+				contract.Expect(t, fmt.Sprint(want, false), hasBegun.Load(), informer.HasSynced())
 			})
 		}
 	}

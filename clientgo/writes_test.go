@@ -19,10 +19,10 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// This test goes through the writes that docs/reference/compatibility.md names in
+// This test goes through the writes that docs/guide/read-your-writes.md names in
 // "Which writes show at once". Each changes a Pod, a Deployment or a Namespace
 // that is called "a".
-func TestUse_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T) {
+func TestReadYourWrites_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T) {
 	const atOnce, withTheWatch = "at once", "with the watch"
 	a := metav1.ObjectMeta{Name: "a"}
 
@@ -70,7 +70,7 @@ func TestUse_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+			contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 				stores := startWithObjectsCalledA(w)
 				before := cachedVersions(stores)
 
@@ -79,7 +79,7 @@ func TestUse_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T) {
 				if cachedVersions(stores) != before {
 					shown = atOnce
 				}
-				contract.Expect(w, w.Differs(withTheWatch, c.want), shown)
+				contract.Expect(w, w.ByChoice(withTheWatch, c.want), shown)
 
 				rig.Settle(time.Minute)
 				if cachedVersions(stores) == before {

@@ -202,6 +202,7 @@ func TestCache_isSyncedOnlyWithAllNamespaces(t *testing.T) {
 
 func TestCache_callsTransformsAndIndexesOneAtATimeAndOutsideOfTheCaller(t *testing.T) {
 	onBoth(t, func(w *world) {
+		w.readsOwnWrites = true
 		var calls, transforming, indexing atomic.Int32
 		call := func(running *atomic.Int32) {
 			calls.Add(1)
@@ -243,6 +244,7 @@ func TestCache_callsTransformsAndIndexesOneAtATimeAndOutsideOfTheCaller(t *testi
 
 func TestCache_letsAWriterHoldTheLockOfACallback(t *testing.T) {
 	onBoth(t, func(w *world) {
+		w.readsOwnWrites = true
 		unlocked := make(chan struct{})
 		mgr, _ := w.startWithSecrets(cache.Options{})
 		w.check(mgr.GetCache().IndexField(w.Context(), &corev1.Secret{}, "field", func(client.Object) []string {
@@ -264,6 +266,7 @@ func TestCache_letsAWriterHoldTheLockOfACallback(t *testing.T) {
 
 func TestCache_honoursDeadlinesAndThenGivesUpOnABlockedCallback(t *testing.T) {
 	inWorld(t, func(w *world) {
+		w.readsOwnWrites = true
 		unlocked := make(chan struct{})
 		defer close(unlocked)
 		mgr, _ := w.startWithSecrets(cache.Options{DefaultTransform: func(o any) (any, error) {
@@ -291,6 +294,7 @@ func TestCache_honoursDeadlinesAndThenGivesUpOnABlockedCallback(t *testing.T) {
 // The reader releases the lock after each read, so no single call blocks for long.
 func TestCache_givesUpOnABlockedCallbackDespiteShortDeadlines(t *testing.T) {
 	inWorld(t, func(w *world) {
+		w.readsOwnWrites = true
 		lock := make(chan struct{}, 1)
 		mgr, _ := w.startWithSecrets(cache.Options{DefaultTransform: func(o any) (any, error) {
 			lock <- struct{}{}
@@ -320,26 +324,19 @@ func TestCache_givesUpOnABlockedCallbackDespiteShortDeadlines(t *testing.T) {
 	})
 }
 
-// This runs only on Hark, because the stock cache would crash.
-func TestCache_leavesAnObjectOutOfAnIndexThatPanicsForIt(t *testing.T) {
-	inWorld(t, func(w *world) {
+// In an informer's own goroutine, such a panic ends the process on both sides.
+func TestIndexField_passesThePanicOfItsFunctionOn(t *testing.T) {
+	onBoth(t, func(w *world) {
+		w.createSecret("odd")
 		mgr, _ := w.startWithSecrets(cache.Options{})
-		w.check(mgr.GetCache().IndexField(w.Context(), &corev1.Secret{}, "initial",
-			func(o client.Object) []string { return []string{o.GetLabels()["v"][:1]} }))
 
-		// The index function panics for an object without the label.
-		odd := w.createSecret("odd")
-		w.label(w.createSecret("sound"), "v", "1")
-		w.pass(time.Second)
-		w.expectSecrets(mgr, "sound=1", client.MatchingFields{"initial": "1"})
-
-		w.label(odd, "v", "1")
-		w.pass(time.Second)
-		w.expectSecrets(mgr, "odd=1 sound=1", client.MatchingFields{"initial": "1"})
-
-		if cacheLog.count("default/odd") != 1 {
-			w.Errorf("logged %q", cacheLog.take())
-		}
+		defer func() {
+			if value := recover(); value != "no value" {
+				w.Errorf("the panic is %v", value)
+			}
+		}()
+		_ = mgr.GetCache().IndexField(w.Context(), &corev1.Secret{}, "field",
+			func(client.Object) []string { panic("no value") })
 	})
 }
 
@@ -350,6 +347,7 @@ func TestCache_keepsNoWriteThatWentToAnotherCluster(t *testing.T) {
 	for router, limit := range map[string]time.Duration{"wrapper": 0, "proxy": 15 * time.Minute} {
 		t.Run(router, func(t *testing.T) {
 			onBoth(t, func(w *world) {
+				w.readsOwnWrites = true
 				other := harktest.StartWith(w.T, harktest.Options{InMemory: true, StartVersion: 1e6})
 				here := must.Get(rest.TransportFor(w.config))
 				there := must.Get(rest.TransportFor(other.Config()))
@@ -391,6 +389,7 @@ func TestCache_keepsNoWriteThatWentToAnotherCluster(t *testing.T) {
 
 func TestCache_neitherWaitsNorAsksAfterAWriteWithAnUnknownResult(t *testing.T) {
 	onBoth(t, func(w *world) {
+		w.readsOwnWrites = true
 		w.createSecret("a")
 		mgr, _ := w.startWithSecrets(cache.Options{})
 		w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 30 * time.Second})

@@ -1,8 +1,8 @@
 package harkctrl_test
 
-// These tests show where an operator behaves differently on Hark than on
-// controller-runtime, and that each remedy in the guide works. They also compare
-// Hark with "the option", controller-runtime's EnableReadYourWritesConsistency.
+// These tests show what clientgo.ReadYourWrites changes for an operator, how changes
+// to cached objects are lost, and that each remedy in the guides works. They also
+// compare Hark with "the option", controller-runtime's EnableReadYourWritesConsistency.
 
 import (
 	"context"
@@ -34,27 +34,26 @@ import (
 	"github.com/gocampus/hark/internal/testing/must"
 )
 
-// outcomes has the result of a scenario for each way to create a manager.
+// outcomes has the result of a scenario for each way to create a manager. By
+// default, harkctrl.NewManager and harkctrl.NewCache must give those of the stock one.
 type outcomes struct {
-	stock       string // ctrl.NewManager
-	stockOption string // ctrl.NewManager with the option
-	hark        string // harkctrl.NewManager
-	harkOption  string // harkctrl.NewManager with the option
-	cacheOnly   string // ctrl.NewManager with NewCache: harkctrl.NewCache
+	stock           string // ctrl.NewManager
+	stockOption     string // ctrl.NewManager with the option
+	ownWrites       string // harkctrl.NewManager with clientgo.ReadYourWrites
+	ownWritesOption string // the same with the option
 }
 
 // watchLag is how late the watches are in these scenarios.
 const watchLag = 3 * time.Second
 
 // Seeing your write does not mean that the cache has earlier changes of other
-// objects. The remedies are harkOption and cacheOnly.
+// objects. The option is a remedy.
 func TestOrder_aMarkerOvertakesEarlierChanges(t *testing.T) {
 	outcomes{
-		stock:       "earlier marker",
-		stockOption: "earlier marker",
-		hark:        "marker",
-		harkOption:  "earlier marker",
-		cacheOnly:   "earlier marker",
+		stock:           "earlier marker",
+		stockOption:     "earlier marker",
+		ownWrites:       "marker",
+		ownWritesOption: "earlier marker",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.createConfigMap("earlier")
 		return o.listAfterMarker(o.client)
@@ -65,11 +64,10 @@ func TestOrder_aMarkerOvertakesEarlierChanges(t *testing.T) {
 // further clients, so those still overtake.
 func TestOrder_theOptionDoesNotCoverFurtherClients(t *testing.T) {
 	outcomes{
-		stock:       "earlier marker",
-		stockOption: "earlier marker",
-		hark:        "marker",
-		harkOption:  "marker",
-		cacheOnly:   "earlier marker",
+		stock:           "earlier marker",
+		stockOption:     "earlier marker",
+		ownWrites:       "marker",
+		ownWritesOption: "marker",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.createConfigMap("earlier")
 		return o.listAfterMarker(o.furtherClient())
@@ -82,12 +80,12 @@ func TestOrder_theOptionDoesNotCoverFurtherClients(t *testing.T) {
 func TestOrder_aLivingChildLooksLikeAnOrphan(t *testing.T) {
 	t.Run("parent from the cache", func(t *testing.T) {
 		outcomes{
-			stock: "kept", stockOption: "kept", hark: "deleted", harkOption: "kept", cacheOnly: "kept",
+			stock: "kept", stockOption: "kept", ownWrites: "deleted", ownWritesOption: "kept",
 		}.check(t, cache.Options{}, func(o operator) string { return o.moveChild(o.client) })
 	})
 	t.Run("parent from the server", func(t *testing.T) {
 		outcomes{
-			stock: "kept", stockOption: "kept", hark: "kept", harkOption: "kept", cacheOnly: "kept",
+			stock: "kept", stockOption: "kept", ownWrites: "kept", ownWritesOption: "kept",
 		}.check(t, cache.Options{}, func(o operator) string { return o.moveChild(o.mgr.GetAPIReader()) })
 	})
 }
@@ -125,15 +123,14 @@ func (o operator) moveChild(parents client.Reader) string {
 	return "kept"
 }
 
-// The config that was passed to NewManager counts as another one. The remedy is
-// to make all clients from the manager's GetConfig.
+// The config that was passed to ReadYourWrites counts as another one. The remedy is
+// to make all clients from the result, or from the manager's GetConfig.
 func TestOrder_aClientFromAnotherConfigIsOvertaken(t *testing.T) {
 	outcomes{
-		stock:       "marker other same",
-		stockOption: "marker other same",
-		hark:        "marker same",
-		harkOption:  "marker other same",
-		cacheOnly:   "marker other same",
+		stock:           "marker other same",
+		stockOption:     "marker other same",
+		ownWrites:       "marker same",
+		ownWritesOption: "marker other same",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.create(must.Get(client.New(o.config, client.Options{})), "other")
 		o.create(o.furtherClient(), "same")
@@ -146,11 +143,10 @@ func TestOrder_deleteAllOfIsOvertaken(t *testing.T) {
 	const refused = "DeleteAllOf is not supported by consistentClient, " +
 		"please use List and Delete instead"
 	outcomes{
-		stock:       "marker",
-		stockOption: refused,
-		hark:        "collective marker",
-		harkOption:  refused,
-		cacheOnly:   "marker",
+		stock:           "marker",
+		stockOption:     refused,
+		ownWrites:       "collective marker",
+		ownWritesOption: refused,
 	}.check(t, cache.Options{}, func(o operator) string {
 		single := o.createConfigMap("single")
 		o.createConfigMap("collective")
@@ -178,9 +174,6 @@ func TestNewCache_inAStockManagerHasMetricsAndTheQueue(t *testing.T) {
 		if len(gaugeValues("hark_informer_stale")) == 0 {
 			w.Error("the informer has no metrics")
 		}
-		if cacheLog.count("only when the watch brings them") != 1 {
-			w.Errorf("the log is %q; want one line about the writes", cacheLog.take())
-		}
 	})
 }
 
@@ -202,11 +195,10 @@ func TestNewCache_inAStockManagerDoesNotSupportWrap(t *testing.T) {
 
 func TestOption_waitsForTheWatch(t *testing.T) {
 	outcomes{
-		stock:       "[] after 0s",
-		stockOption: "[a] after 3s",
-		hark:        "[a] after 0s",
-		harkOption:  "[a] after 3s",
-		cacheOnly:   "[] after 0s",
+		stock:           "[] after 0s",
+		stockOption:     "[a] after 3s",
+		ownWrites:       "[a] after 0s",
+		ownWritesOption: "[a] after 3s",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.create(o.client, "a")
 		return o.timedList()
@@ -215,11 +207,10 @@ func TestOption_waitsForTheWatch(t *testing.T) {
 
 func TestOption_missesTheWritesOfFurtherClients(t *testing.T) {
 	outcomes{
-		stock:       "[] after 0s",
-		stockOption: "[] after 0s",
-		hark:        "[a] after 0s",
-		harkOption:  "[a] after 0s",
-		cacheOnly:   "[] after 0s",
+		stock:           "[] after 0s",
+		stockOption:     "[] after 0s",
+		ownWrites:       "[a] after 0s",
+		ownWritesOption: "[a] after 0s",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.create(o.furtherClient(), "a")
 		return o.timedList()
@@ -231,11 +222,10 @@ func TestOption_missesTheWritesOfFurtherClients(t *testing.T) {
 func TestOption_blocksAfterAWriteOutsideTheSelector(t *testing.T) {
 	selected := cache.Options{DefaultLabelSelector: must.Get(labels.Parse("app"))}
 	outcomes{
-		stock:       "[] after 0s, [] after 0s",
-		stockOption: "timeout after 4m0s, [inside] after 3s",
-		hark:        "[] after 0s, [] after 0s",
-		harkOption:  "timeout after 4m0s, [inside] after 3s",
-		cacheOnly:   "[] after 0s, [] after 0s",
+		stock:           "[] after 0s, [] after 0s",
+		stockOption:     "timeout after 4m0s, [inside] after 3s",
+		ownWrites:       "[] after 0s, [] after 0s",
+		ownWritesOption: "timeout after 4m0s, [inside] after 3s",
 	}.check(t, selected, func(o operator) string {
 		o.create(o.client, "outside")
 		first := o.timedList()
@@ -250,11 +240,10 @@ func TestOption_blocksAfterAWriteOutsideTheSelector(t *testing.T) {
 func TestOption_missesAWriteWithSeveralNamespaces(t *testing.T) {
 	namespaces := map[string]cache.Config{"default": {}, "kube-system": {}}
 	outcomes{
-		stock:       "[] after 0s",
-		stockOption: "[b] after 3s",
-		hark:        "[a] after 0s",
-		harkOption:  "[a b] after 3s",
-		cacheOnly:   "[] after 0s",
+		stock:           "[] after 0s",
+		stockOption:     "[b] after 3s",
+		ownWrites:       "[a] after 0s",
+		ownWritesOption: "[a b] after 3s",
 	}.check(t, cache.Options{DefaultNamespaces: namespaces}, func(o operator) string {
 		o.server.Inject(harktest.Fault{Verb: "watch", Namespace: "default", EventDelay: 2 * watchLag})
 		o.create(o.client, "a")
@@ -268,7 +257,7 @@ func TestOption_missesAWriteWithSeveralNamespaces(t *testing.T) {
 // takes its resourceVersion from the Deployment, which the call does not update.
 func TestOption_missesScalingAsHarkDoes(t *testing.T) {
 	outcomes{
-		stock: "1", stockOption: "1", hark: "1", harkOption: "1", cacheOnly: "1",
+		stock: "1", stockOption: "1", ownWrites: "1", ownWritesOption: "1",
 	}.check(t, cache.Options{}, func(o operator) string {
 		deployment := &appsv1.Deployment{ObjectMeta: named("web")}
 		deployment.Spec.Replicas = new(int32(1))
@@ -287,7 +276,7 @@ func TestOption_missesScalingAsHarkDoes(t *testing.T) {
 // permissions list and watch.
 func TestOption_startsAnInformerForAWrite(t *testing.T) {
 	outcomes{
-		stock: "0", stockOption: "1", hark: "0", harkOption: "1", cacheOnly: "0",
+		stock: "0", stockOption: "1", ownWrites: "0", ownWritesOption: "1",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.check(o.client.Create(o.Context(), &corev1.Secret{ObjectMeta: named("a")}))
 		return fmt.Sprint(o.requests("watch", "secrets"))
@@ -298,11 +287,10 @@ func TestOption_startsAnInformerForAWrite(t *testing.T) {
 // shows a write once it has returned.
 func TestOption_waitsForAWriteInFlight(t *testing.T) {
 	outcomes{
-		stock:       "[] after 0s",
-		stockOption: "[a] after 4s",
-		hark:        "[] after 0s",
-		harkOption:  "[a] after 4s",
-		cacheOnly:   "[] after 0s",
+		stock:           "[] after 0s",
+		stockOption:     "[a] after 4s",
+		ownWrites:       "[] after 0s",
+		ownWritesOption: "[a] after 4s",
 	}.check(t, cache.Options{}, func(o operator) string {
 		o.server.Inject(harktest.Fault{Verb: "create", Delay: 2 * time.Second})
 		created := make(chan error)
@@ -333,7 +321,7 @@ func TestMutation_ofACachedObjectIsLost(t *testing.T) {
 		t.Run(c.place, func(t *testing.T) {
 			onBoth(t, func(w *world) {
 				w.startDefaulting(c.place)
-				if c.isMistake && !w.isStock {
+				if c.isMistake && !w.isStock { // difference: mutation
 					w.expect("unset")
 				} else {
 					w.expect("default")
@@ -393,9 +381,8 @@ func (w *world) startDefaulting(place string) {
 	w.start(mgr)
 }
 
-// Reads, predicates and Reconcile wait for the whole first list. Only a handler
-// that is added directly to an informer that has not synced sees a part of it.
-func TestFirstList_isPartlyVisibleOnlyOnTheInformer(t *testing.T) {
+// That includes a handler that is added directly to an informer that has not synced.
+func TestFirstList_isInvisibleUntilItIsComplete(t *testing.T) {
 	onBoth(t, func(w *world) {
 		w.createConfigMap("a")
 		w.createConfigMap("b")
@@ -417,11 +404,7 @@ func TestFirstList_isPartlyVisibleOnlyOnTheInformer(t *testing.T) {
 		direct := must.Get(informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 			AddFunc: func(object any) { w.seen.add("direct %s", object.(client.Object).GetName()) },
 		}))
-		if w.isStock {
-			w.expect()
-		} else {
-			w.expect("direct a")
-		}
+		w.expect()
 
 		w.check(informer.RemoveEventHandler(direct))
 		lift()
@@ -440,11 +423,13 @@ type operator struct {
 // check runs a scenario with each kind of manager, and compares the results.
 func (want outcomes) check(t *testing.T, cached cache.Options, scenario func(operator) string) {
 	for name, outcome := range map[string]string{
-		"stock":       want.stock,
-		"stockOption": want.stockOption,
-		"hark":        want.hark,
-		"harkOption":  want.harkOption,
-		"cacheOnly":   want.cacheOnly,
+		"stock":           want.stock,
+		"stockOption":     want.stockOption,
+		"hark":            want.stock,
+		"harkOption":      want.stockOption,
+		"cacheOnly":       want.stock,
+		"ownWrites":       want.ownWrites,
+		"ownWritesOption": want.ownWritesOption,
 	} {
 		t.Run(name, func(t *testing.T) {
 			options := ctrl.Options{Cache: cached}
@@ -478,6 +463,7 @@ func withReadYourWrites(t *testing.T) *client.CacheOptions {
 // startOperator starts the kind of manager that a field of outcomes names.
 func (w *world) startOperator(name string, options ctrl.Options) operator {
 	w.isStock = strings.HasPrefix(name, "stock")
+	w.readsOwnWrites = strings.HasPrefix(name, "ownWrites")
 	var mgr ctrl.Manager
 	if name == "cacheOnly" {
 		mgr = w.newCacheOnlyManager(options)

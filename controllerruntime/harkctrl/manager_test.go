@@ -17,6 +17,7 @@ func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
 	for _, writer := range []string{"manager's client", "manager's configuration"} {
 		t.Run(writer, func(t *testing.T) {
 			inWorld(t, func(w *world) {
+				w.readsOwnWrites = true
 				w.server.Inject(harktest.Fault{Verb: "watch", EventDelay: 3 * time.Second})
 				w.createConfigMap("a")
 				mgr := w.newManager(ctrl.Options{})

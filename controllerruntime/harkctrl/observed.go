@@ -47,7 +47,7 @@ type observedController struct {
 
 	// keys holds the last reconcile of a key, as long as the key has an object or
 	// awaits a retry. To save memory, there is no entry after a success during
-	// which the object did not change.
+	// which the reconcile did not change its object.
 	keys map[watch.Key]lastReconcile
 
 	// outcomes counts the entries of keys by their outcome.

@@ -40,11 +40,10 @@ type lastReconcile struct {
 	// nil after a success, and always if the manager has no observers.
 	err error
 
-	// writtenVersion is the object's resourceVersion at the end of the reconcile,
-	// if the reconcile returned no error and the object changed while it ran. The
-	// change is presumed to be the reconcile's own write. Otherwise, and always
-	// if the manager has no observers, it is "".
-	writtenVersion string
+	// writtenVersion is the resourceVersion that the reconcile has given to its
+	// object, if it has changed the object and returned no error. Otherwise, and
+	// always if the manager has no observers, it is 0.
+	writtenVersion uint64
 
 	// loop describes the hot loop that the reconcile was part of, or is zero. In
 	// a hot loop, each reconcile writes its object, and so triggers the next one.
@@ -84,6 +83,11 @@ func (o *observedController) Reconcile(
 		ctx = writes.ReportSecrets(ctx, func(secret *wire.Object) {
 			call.secrets.Add(secretKind, secret)
 		})
+
+		// The cache may show a write only after the reconcile has ended, so a hot loop
+		// is recognized by the server's response.
+		resource := report.Kind.GVR.GroupResource()
+		ctx = writes.ReportVersion(ctx, resource, call.key, call.writtenVersion.Store)
 	}
 
 	for _, hooks := range o.hooks {
@@ -152,8 +156,10 @@ func (o *observedController) begin(k watch.Key) (report *telemetry.Reconcile, la
 // the key's last reconcile made, and so is part of a hot loop. The queue does
 // not say why it delivers a key, so this is inferred. The caller holds mu.
 func (o *observedController) continuesLoop(report *telemetry.Reconcile, last lastReconcile) bool {
-	// The object changed during the last reconcile, and has not changed since.
-	followsWrite := report.Object != nil && report.Object.ResourceVersion() == last.writtenVersion
+	// The last reconcile has changed the object, and nobody else has since. The
+	// version is lower if the watch has delivered only the first of several writes.
+	followsWrite := report.Object != nil && last.writtenVersion != 0 &&
+		report.Object.Version().Number() <= last.writtenVersion
 
 	// If a RequeueAfter has expired, the key would have run without that write.
 	isPolling := !last.due.IsZero() && !report.Started.Before(last.due)
@@ -252,13 +258,13 @@ func (o *observedController) end(report *telemetry.Reconcile, call *reconcileCal
 	}
 
 	// Without observers, call.secrets and report.Object are nil, so neither case
-	// applies. This runs before mu is taken, because versionAfter may wait.
-	switch {
+	// applies.
+	switch written := call.writtenVersion.Load(); {
 	case report.Err != nil && call.secrets != nil:
 		hideSecrets(report, call.secrets)
 		last.err = report.Err
-	case report.Object != nil:
-		last.writtenVersion = o.versionAfter(report.Object)
+	case report.Object != nil && written > report.Object.Version().Number():
+		last.writtenVersion = written
 	}
 	_, hasPanicked := errors.AsType[*workqueue.PanicError](report.Err)
 
@@ -270,7 +276,7 @@ func (o *observedController) end(report *telemetry.Reconcile, call *reconcileCal
 	// Replace the key's entry. A success needs one only if it changed its object,
 	// because the next reconcile may then be part of a hot loop.
 	o.forget(report.Item)
-	if last.outcome != workqueue.Succeeded || last.writtenVersion != "" {
+	if last.outcome != workqueue.Succeeded || last.writtenVersion != 0 {
 		o.keys[report.Item.Clone()] = last
 		o.outcomes[last.outcome]++
 	}
@@ -307,20 +313,6 @@ func countOutcome(c *workqueue.Counts, outcome workqueue.Outcome) {
 	}
 
 	c.Failures = c.Retried + c.Parked
-}
-
-// versionAfter waits until the cache shows the process's writes to an object,
-// and returns the resourceVersion that the object has then. It returns "" if
-// that is still the version of before, or if the object is gone.
-func (o *observedController) versionAfter(before *wire.Object) string {
-	for _, i := range o.wrapper.primaryInformers() {
-		_ = i.AwaitWrites(context.Background(), before.Key()) // only a context can fail it
-		now := i.Get(before.Key())
-		if now != nil && now.ResourceVersion() != before.ResourceVersion() {
-			return now.ResourceVersion()
-		}
-	}
-	return ""
 }
 
 // forget drops the last reconcile of a key. The caller holds mu.

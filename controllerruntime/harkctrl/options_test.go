@@ -338,6 +338,7 @@ func TestNewManager_takesTheUsersParts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBoth(t, func(w *world) {
+				w.readsOwnWrites = true
 				var o ctrl.Options
 				set(w, &o)
 				mgr := w.newManager(o)

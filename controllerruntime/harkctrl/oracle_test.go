@@ -23,7 +23,7 @@ var oracleRules = []struct {
 	check func(*oracle, *transcript) error
 }{
 	{"each deletion comes once", eachHandler((*oracle).checkDeletions)},
-	{"an update is a change or a requested resync", eachHandler((*oracle).checkUpdates)},
+	{"an update is a change, a requested resync or a relist", eachHandler((*oracle).checkUpdates)},
 	{"the events of a key follow its history", eachHandler((*oracle).checkOrderOfKeys)},
 	{"no ended state comes after its successor", eachHandler((*oracle).checkOrderOfWatches)},
 	{"a list shows a state that the server had", (*oracle).checkSnapshots},
@@ -139,6 +139,8 @@ type oracle struct {
 	history map[client.ObjectKey][]period
 	// removals has the version at which each deleted object was removed.
 	removals map[types.UID]uint64
+	// lists counts the lists of the kind that the server has answered, in all watches.
+	lists int
 }
 
 // record begins a new period of a key.
@@ -175,19 +177,18 @@ func (*oracle) checkDeletions(h *handlerLog) error {
 			return fmt.Errorf("it has %v, and gets the deletion %v", e.known, e)
 		}
 
-		isReplaced := e.now.exists() && e.known.exists() && e.now.uid != e.known.uid
-		if isReplaced {
+		if isAddition := !e.old.exists(); isAddition && e.known.exists() {
 			return fmt.Errorf("it gets %v without the deletion of %v", e, e.known)
 		}
 	}
 	return nil
 }
 
-func (*oracle) checkUpdates(h *handlerLog) error {
-	requested := 0
+func (o *oracle) checkUpdates(h *handlerLog) error {
+	requested := o.lists
 	if h.resync > 0 {
 		// controller-runtime shortens the period by up to a tenth.
-		requested = 1 + int(time.Since(h.added)/(h.resync*9/10))
+		requested += 1 + int(time.Since(h.added)/(h.resync*9/10))
 	}
 
 	resyncs := map[client.ObjectKey]int{}
@@ -199,7 +200,7 @@ func (*oracle) checkUpdates(h *handlerLog) error {
 			resyncs[e.key]++
 		}
 		if resyncs[e.key] > requested {
-			return fmt.Errorf("it gets %v, but has asked for only %d resyncs", e, requested)
+			return fmt.Errorf("it gets %v, but there were only %d resyncs and lists", e, requested)
 		}
 	}
 	return nil

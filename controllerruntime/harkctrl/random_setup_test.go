@@ -141,8 +141,9 @@ func newRandomRun(w *world, seed uint64) *randomRun {
 		pick(r, asTyped, asTyped, asUnstructured, asMetadata),
 		pick(r, asTyped, asUnstructured, asMetadata),
 	})
-	r.isPlain = r.random.IntN(6) == 0
-	r.Logf("%s as %v; plain config: %t", r.kind.Kind, r.forms, r.isPlain)
+	r.readsOwnWrites = r.random.IntN(3) > 0
+	r.isCacheOnly = !r.readsOwnWrites && r.random.IntN(3) == 0
+	r.Logf("%s as %v; own writes: %t; only the cache: %t", r.kind.Kind, r.forms, r.readsOwnWrites, r.isCacheOnly)
 
 	w.config.Wrap(flaky.Intercept(r.hideOtherRuns))
 	r.other = must.Get(client.NewWithWatch(w.config, client.Options{Scheme: randomScheme}))
@@ -321,6 +322,12 @@ func (r *randomRun) injectFaults(next http.RoundTripper, q *http.Request) (*http
 		return nil, err
 	}
 
+	if query := q.URL.Query(); r.isOfKind(q) && query.Has("watch") == query.Has("sendInitialEvents") {
+		r.mu.Lock()
+		r.oracle.lists++
+		r.mu.Unlock()
+	}
+
 	switch q.Context().Value(fateKey{}) {
 	case "late":
 		time.Sleep(r.scaled(3 * time.Second))
@@ -336,7 +343,7 @@ func (r *randomRun) injectFaults(next http.RoundTripper, q *http.Request) (*http
 
 func (r *randomRun) startManager() {
 	o := ctrl.Options{Scheme: randomScheme, Cache: r.options}
-	if r.isPlain {
+	if r.isCacheOnly {
 		o.Metrics.BindAddress = "0"
 		o.NewCache = harkctrl.NewCache
 		r.hark = must.Get(ctrl.NewManager(r.config, o))
@@ -401,7 +408,12 @@ func (r *randomRun) addHandler(t *transcript, resync, pause time.Duration) {
 	must.Get(informer.AddEventHandlerWithResyncPeriod(toolscache.ResourceEventHandlerFuncs{
 		AddFunc: func(o any) { record(o, delivery{now: of(o)}) },
 		UpdateFunc: func(old, o any) {
-			record(o, delivery{old: of(old), now: of(o), changesTypeMeta: kindOf(old) != kindOf(o)})
+			// As in client-go, a relist passes two pointers for an unchanged object.
+			e := delivery{old: stateOf(old.(client.Object)), now: of(o), changesTypeMeta: kindOf(old) != kindOf(o)}
+			if e.old != e.now {
+				r.hold(t, old)
+			}
+			record(o, e)
 		},
 		DeleteFunc: func(o any) {
 			if tombstone, ok := o.(toolscache.DeletedFinalStateUnknown); ok {

@@ -87,13 +87,13 @@ type randomRun struct {
 	id     string     // part of its namespaces, and a label of its objects
 	random *rand.Rand // only for the test's own goroutine
 
-	kind       schema.GroupVersionKind
-	forms      []form
-	namespaces []string
-	keys       []client.ObjectKey
-	options    cache.Options
-	selects    func(client.Object) bool // as the options do
-	isPlain    bool                     // Hark has not wrapped the config, so it sees no writes
+	kind        schema.GroupVersionKind
+	forms       []form
+	namespaces  []string
+	keys        []client.ObjectKey
+	options     cache.Options
+	selects     func(client.Object) bool // as the options do
+	isCacheOnly bool                     // the manager is a stock one with harkctrl.NewCache
 
 	other       client.WithWatch // of another process
 	stock, hark ctrl.Manager
@@ -139,7 +139,7 @@ func (r *randomRun) playRound() {
 	end := pick(r, "resume", "resume", "relist", "relist", "relist", "new informer", "new manager")
 	r.Logf("fault: %s; writes: %s; then: %s", fault, writes, end)
 	r.mu.Lock()
-	r.round = &round{hasOwnWrites: writes != "foreign" && !r.isPlain, hasRelist: end == "relist"}
+	r.round = &round{hasOwnWrites: writes != "foreign" && r.readsOwnWrites, hasRelist: end == "relist"}
 	r.mu.Unlock()
 
 	r.beginFault(fault)
@@ -384,7 +384,7 @@ func (r *randomRun) mustShow(w plannedWrite, f form) bool {
 	isProtobuf := r.kind == configMapKind && w.form == asTyped
 	isReadable := !isProtobuf || f != asUnstructured
 	hasObject := w.verb != "delete all" && w.form != asMetadata
-	return w.isOwn && !r.isPlain && isReadable && hasObject
+	return w.isOwn && r.readsOwnWrites && isReadable && hasObject
 }
 
 // send sends a write, and records the version that reads must show from now on.

@@ -188,6 +188,7 @@ func TestManager_electsALeader(t *testing.T) {
 
 func TestOwns_seesTheEndOfAChildThatOnlyAResponseHasShown(t *testing.T) {
 	likeStock(t, func(w *world) {
+		w.readsOwnWrites = true
 		mgr := w.newManager(ctrl.Options{})
 		api := mgr.GetClient()
 		w.build(mgr, setup{ownsOptions: []builder.OwnsOption{}},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,6 +44,10 @@ type reconcileCall struct {
 	// values can be removed from its error before the dashboard shows it. It is nil
 	// unless the manager has observers.
 	secrets *telemetry.Secrets
+
+	// writtenVersion is the resourceVersion of the call's last write to its own
+	// object. It stays 0 unless the manager has observers.
+	writtenVersion atomic.Uint64
 }
 
 // callKey is the context key of a *reconcileCall.
@@ -232,7 +237,7 @@ func (w *Wrapper) startTracking(c *harkCache, i *dropin.SharedIndexInformer) *tr
 		// If the object was fetched on demand, free its content unless that is
 		// current.
 		t.reads.DropOutdated(e.Key)
-		readers, _ := t.reads.Readers(e) // the informer has logged the failure of an index
+		readers, _ := t.reads.Readers(e) // the PanicHandlers have seen the failure of an index
 		w.observed.Load().noteReaders(i, e, readers)
 		enqueue(readers)
 

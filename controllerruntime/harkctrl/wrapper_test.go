@@ -338,14 +338,18 @@ func TestWrapper_namesWhatASetupLacks(t *testing.T) {
 
 func TestWrapper_reconcilesTheReaderOfAWriteThatALongOutageHasDropped(t *testing.T) {
 	inWorld(t, func(w *world) {
+		w.readsOwnWrites = true
 		secret := w.createSecret("s")
 		mgr := w.newManager(ctrl.Options{})
+
+		// The relist of the ConfigMaps would cause a reconcile too.
+		skipsRelists := builder.WithPredicates(predicate.ResourceVersionChangedPredicate{})
 		w.buildWrapped(mgr, readsSecrets, func(ctx context.Context, _ ctrl.Request) (ctrl.Result, error) {
 			var found corev1.SecretList
 			err := mgr.GetClient().List(ctx, &found, client.MatchingLabels{"n": "0"})
 			w.seen.add("%d", len(found.Items))
 			return ctrl.Result{}, err
-		})
+		}, skipsRelists)
 		w.start(mgr)
 		w.check(mgr.GetClient().List(w.Context(), &corev1.SecretList{}))
 

@@ -8,7 +8,7 @@
 //   - stock controller-runtime, which is called the peer;
 //   - the same setup on harkctrl, Hark's cache for controller-runtime, with the
 //     wrapper that harkctrl.Wrap puts around the reconciler;
-//   - harkctrl with both its wrapper and Hark's queue;
+//   - harkctrl with its wrapper, Hark's queue and clientgo.ReadYourWrites;
 //   - hark.Controller with its default options.
 //
 // Each side runs with and without client-go's default rate limit. In both cases

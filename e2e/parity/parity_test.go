@@ -67,14 +67,12 @@ func TestParity(t *testing.T) {
 	}
 }
 
-// The adapter's writes bypass its cache here, because a reconciler that reads
-// its own writes would act differently from the peer's.
 func TestWrapper_reconcilesAtExactlyTheTimesOfThePeer(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			for _, c := range []condition{{}, {lateWatch: true}} {
 				want := reconcileTimes(t, s, peer, c)
-				got := reconcileTimes(t, s, side{"wrapper", buildWithUnseenWrites}, c)
+				got := reconcileTimes(t, s, harkSides[0], c)
 				if !slices.Equal(got, want) {
 					t.Errorf("%+v: reconciles at\n%v, want\n%v", c, got, want)
 				}

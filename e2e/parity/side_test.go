@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/replicas"
@@ -36,8 +37,8 @@ type side struct {
 var (
 	peer      = side{"controller-runtime", buildStock}
 	harkSides = []side{
-		{"adapter", adapterWith(controller.Options{})},
-		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkctrl.NewQueue})},
+		{"adapter", adapterWith(controller.Options{}, rest.CopyConfig)},
+		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkctrl.NewQueue}, clientgo.ReadYourWrites)},
 		{controllerSide, buildController},
 	}
 )
@@ -57,36 +58,17 @@ func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, 
 // adapterWith builds the peer's setup on harkctrl, with the wrapper. All
 // warnings of its manager count as Hark's, even controller-runtime's own.
 func adapterWith(
-	o controller.Options,
+	o controller.Options, wrap func(*rest.Config) *rest.Config,
 ) func(*rest.Config, *scenario) (func(context.Context) error, error) {
 	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
 		options := managerOptions(s)
 		options.Logger = logr.FromSlogHandler(harkLogger().Handler())
-		manager, err := harkctrl.NewManager(config, options)
+		manager, err := harkctrl.NewManager(wrap(config), options)
 		if err != nil {
 			return nil, err
 		}
 		return manager.Start, setUpWrapped(manager, o, markingClient{manager.GetClient()}, s)
 	}
-}
-
-// buildWithUnseenWrites is like the adapter, but its client is not made from
-// the manager's configuration.
-func buildWithUnseenWrites(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	manager, err := harkctrl.NewManager(config, managerOptions(s))
-	if err != nil {
-		return nil, err
-	}
-
-	c, err := client.New(config, client.Options{
-		Scheme: scheme,
-		Mapper: newMapper(),
-		Cache:  &client.CacheOptions{Reader: manager.GetCache()},
-	})
-	if err != nil {
-		return nil, err
-	}
-	return manager.Start, setUpWrapped(manager, controller.Options{}, c, s)
 }
 
 func setUpWrapped(

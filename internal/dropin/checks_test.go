@@ -64,10 +64,6 @@ func TestInformer_watchesWhileListsFail(t *testing.T) {
 
 func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
 	onListFaults(t, func(w *contract.World, fault harktest.Fault) {
-		if !w.IsHark {
-			return // client-go does not look for restores.
-		}
-
 		w.Build("default", nil)
 		w.Start()
 		for n := range 40 {
@@ -86,7 +82,7 @@ func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		lift()
 		rig.Settle(time.Minute)
-		contract.Expect(w, "[]", w.Cached())
+		contract.Expect(w, w.Differs("restore-check", "[lost=39]", "[]"), w.Cached())
 	})
 }
 
@@ -141,7 +137,7 @@ func TestInformer_checksOnceAfterALongOutage(t *testing.T) {
 				limits = append(limits, r.Query.Get("limit"))
 			}
 		}
-		contract.Expect(w, w.Differs(`[]`, `["1"]`), fmt.Sprintf("%q", limits))
+		contract.Expect(w, w.Differs("restore-check", `[]`, `["1"]`), fmt.Sprintf("%q", limits))
 	})
 }
 
@@ -159,6 +155,7 @@ func TestInformer_checksOnlyWithASpareTokenButWaitsForTheAnswer(t *testing.T) {
 
 		busy, relax := context.WithCancel(t.Context())
 		go wait.UntilWithContext(busy, func(ctx context.Context) { _ = limiter.Wait(ctx) }, 0)
+		time.Sleep(time.Minute)
 		refuseConnections(w, 15*time.Second)
 		rig.Must(t, w.Server.Drop(contract.Object("lost")))
 		w.Server.Restart(harktest.RestartOptions{Renumber: true})

@@ -111,14 +111,8 @@ func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
 		rig.Settle(2 * time.Minute)
 		contract.Expect(w, "[changed=2 new=2 recreated=2 same=1]", w.Cached())
 
-		// Hark reports a re-created object as a deletion and an addition, and sends
-		// no update for an unchanged one.
-		contract.Expect(w, w.Differs(
-			"[add:new=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) "+
-				"recreated=1>recreated=2 same=1>same=1]",
-			"[add:new=2 add:recreated=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) "+
-				"delete:tombstone(default/recreated,recreated=1)]",
-		), contract.Sorted(events.Take()))
+		contract.Expect(w, "[add:new=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) "+
+			"recreated=1>recreated=2 same=1>same=1]", contract.Sorted(events.Take()))
 	})
 }
 
@@ -536,7 +530,7 @@ func TestRelist_deliversDeletionsFirst(t *testing.T) {
 }
 
 func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
-	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
 		events := w.Handle()
 		w.Start()
 
@@ -545,13 +539,13 @@ func TestRelist_deliversADeadObjectBeforeItsSuccessor(t *testing.T) {
 			w.Delete("z")
 			w.Put("a=1")
 		})
-		contract.Expect(w, w.Differs("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"),
+		contract.Expect(w, w.ByChoice("[add:a=1]", "[add:z=1 delete:tombstone(default/z,z=1) add:a=1]"),
 			events.Take())
 	})
 }
 
 func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
-	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
 		w.Put("a=1", "unwritten=1")
 		var found contract.Record
 		w.Add(cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { found.Add("%v", w.Cached()) }})
@@ -568,7 +562,7 @@ func TestRelist_hidesAWrittenObjectFromTheHandlerOfItsDeletion(t *testing.T) {
 }
 
 func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
-	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
 		w.Put("a=1", "b=1", "c=1")
 		w.Start()
 		deleted, err := w.GenericLister().Get("c")
@@ -595,7 +589,7 @@ func TestIndexer_takesWritesThatFollowAWriteToTheServer(t *testing.T) {
 }
 
 func TestIndex_doesNotWaitForATransform(t *testing.T) {
-	contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnEachClient(t, contract.Servers, func(w *contract.World) {
 		returned := make(chan struct{})
 		defer close(returned)
 		rig.Must(w, w.Informer.AddIndexers(cache.Indexers{
@@ -642,20 +636,25 @@ func TestTransform_maySpendMoreThanTheTimeoutOfAList(t *testing.T) {
 }
 
 func TestInformer_pollsASourceThatCannotWatch(t *testing.T) {
-	contract.OnBoth(t, contract.Fakes[:2], func(w *contract.World) {
-		client := w.Client.(*contract.FakeClientset)
-		client.PrependWatchReactor("*", clienttesting.DefaultWatchReactor(nil, errors.New("no watch")))
-		began := time.Now()
-		client.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
-			list := &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: w.Versions[0]}}
-			if time.Since(began) > time.Minute {
-				list.Items = append(list.Items, *contract.Object("a=1"))
-			}
-			return true, list, nil
-		})
+	for _, watcher := range []clienttesting.WatchReactionFunc{
+		clienttesting.DefaultWatchReactor(nil, errors.New("no watch")),
+		clienttesting.DefaultWatchReactor(watch.NewEmptyWatch(), nil),
+	} {
+		contract.OnBoth(t, contract.Fakes[:2], func(w *contract.World) {
+			client := w.Client.(*contract.FakeClientset)
+			client.PrependWatchReactor("*", watcher)
+			began := time.Now()
+			client.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
+				list := &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: w.Versions[0]}}
+				if time.Since(began) > time.Minute {
+					list.Items = append(list.Items, *contract.Object("a=1"))
+				}
+				return true, list, nil
+			})
 
-		w.Start()
-		time.Sleep(5 * time.Minute)
-		contract.Expect(w, "[a=1]", w.Cached())
-	})
+			w.Start()
+			time.Sleep(5 * time.Minute)
+			contract.Expect(w, "[a=1]", w.Cached())
+		})
+	}
 }

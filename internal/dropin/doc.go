@@ -14,6 +14,6 @@
 //	(informer)    stores them, and queues an event for each handler
 //	handler.go    calls the user's handler with the decoded object
 //
-// indexer.go and read.go serve the reads. writes.go lets them see what the
-// process has just written to the server (read-your-writes).
+// indexer.go and read.go serve the reads. If the program asks for it, writes.go
+// lets them see what the process has just written (read-your-writes).
 package dropin

@@ -3,6 +3,8 @@ package dropin
 import (
 	"errors"
 	"fmt"
+	"reflect"
+	"sync/atomic"
 	"time"
 
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -10,6 +12,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 
+	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/support/chans"
@@ -42,13 +45,17 @@ func (i *SharedIndexInformer) AddEventHandlerWithOptions(
 	handle := i.adaptHandler(h, log)
 
 	// client-go never merges events, so the handler's queue must have no bound.
-	added, err := i.core.Handle(handle, informer.HandlerOptions{MaxPending: delta.Unbounded})
+	r := &registration{informer: i}
+	added, err := i.core.Handle(handle, informer.HandlerOptions{
+		MaxPending: delta.Unbounded,
+		IsSyncing:  func() bool { return !r.isSpared.Load() },
+	})
 	if err != nil {
 		return nil, fmt.Errorf(
 			"handler %v was not added to shared informer because it has stopped already", h)
 	}
 
-	r := &registration{informer: i, handler: added}
+	r.handler = added
 	wanted := ptr.Deref(o.ResyncPeriod, i.resync)
 	period := i.scheduleResyncs(r, wanted)
 	if wanted > 0 && period != wanted {
@@ -84,6 +91,12 @@ func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.E
 	switch {
 	case e.Type == watch.EventAdded:
 		h.OnAdd(object, e.Cause == watch.CauseInitial)
+	case e.Old == e.New && e.Cause == watch.CauseRelist && flat.Unwrap(e.Old) == nil:
+		// In client-go only a resync passes the same pointer twice, and some handlers
+		// recognize it by that. A shallow copy saves a second decoding.
+		old := reflect.New(reflect.TypeOf(object).Elem())
+		old.Elem().Set(reflect.ValueOf(object).Elem())
+		h.OnUpdate(old.Interface(), object)
 	case e.Type == watch.EventModified:
 		h.OnUpdate(i.Share(e.Old), object)
 	case e.FinalStateUnknown:
@@ -128,6 +141,9 @@ type registration struct {
 
 	// resyncPeriod is the least time between two resyncs, or 0 for none.
 	resyncPeriod time.Duration
+
+	// isSpared is set if the handler was not due at the last resync check.
+	isSpared atomic.Bool
 }
 
 func (r *registration) HasSynced() bool { return chans.IsClosed(r.handler.Synced()) }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"runtime/debug"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/labels"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/internal/encoding/decoded"
@@ -51,28 +51,36 @@ func (i *SharedIndexInformer) indexFunc(name string) (cache.IndexFunc, error) {
 }
 
 // IndexValues calls the function of an index for an object. The error says that
-// there is no such index, or that the function has failed or panicked.
+// there is no such index, or that the function has failed.
 func (i *SharedIndexInformer) IndexValues(name string, object *wire.Object) ([]string, error) {
 	f, err := i.indexFunc(name)
 	if err != nil {
 		return nil, err
 	}
-	return i.callIndexFunc(f, i.Share(object))
+	return i.callIndexFunc(name, f, object)
 }
 
-// callIndexFunc calls f under the lock i.indexing, and turns a panic into an
-// error.
+// errIndexPanicked is the result of a panic that did not end the process.
+var errIndexPanicked = errors.New("the index function has panicked")
+
+// callIndexFunc calls f under the lock i.indexing. As in client-go, an error of f
+// becomes a panic, because lists by that index would silently lack the object. So
+// callIndexFunc returns an error only if utilruntime.ReallyCrash is off.
 func (i *SharedIndexInformer) callIndexFunc(
-	f cache.IndexFunc, value any,
+	name string, f cache.IndexFunc, object *wire.Object,
 ) (values []string, err error) {
+	value := i.Share(object)
 	i.indexing.lock()
 	defer i.indexing.unlock()
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
-		}
-	}()
-	return call(i.indexing, f, value)
+
+	defer utilruntime.HandleCrash()
+	err = errIndexPanicked // It remains unless f succeeds.
+	values, failure := call(i.indexing, f, value)
+	if failure != nil {
+		panic(fmt.Errorf("unable to calculate an index entry for key %q on index %q: %w",
+			object.Key().String(), name, failure))
+	}
+	return values, nil
 }
 
 // awaitWrites is AwaitWrites for the methods of cache.Indexer, which have no
@@ -113,12 +121,7 @@ func conflictError(name string) error { return fmt.Errorf("indexer conflict: map
 func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 	i := x.informer
 	valuesOf := func(dst []string, object *wire.Object) ([]string, error) {
-		values, err := i.callIndexFunc(f, i.Share(object))
-		if err != nil {
-			i.logger().Error(err,
-				"An index function has failed, so that index lacks this object until it changes",
-				"index", name, "object", object.Key(), "hint", "fix the function")
-		}
+		values, err := i.callIndexFunc(name, f, object)
 		return append(dst, values...), err
 	}
 

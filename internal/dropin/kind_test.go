@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
@@ -24,10 +23,7 @@ import (
 
 // reconnect gives the world a new informer, whose client is made from config.
 func reconnect(w *contract.World, config *rest.Config) {
-	if w.IsHark {
-		config = clientgo.WrapConfig(config)
-	}
-	w.Client = kubernetes.NewForConfigOrDie(config)
+	w.Connect(w.Wrap(config))
 	w.Build("", nil)
 }
 
@@ -108,19 +104,31 @@ func TestStreamingList_withUnexpectedEventsDeletesNothingInARelist(t *testing.T)
 	}
 }
 
-func TestWatch_skipsAnEventOfAnotherKindAfterItsList(t *testing.T) {
+// sendThroughBrokenProxy creates an object while the proxy is broken, and then
+// another.
+func sendThroughBrokenProxy(w *contract.World, isBroken *atomic.Bool) {
+	w.Start()
+	isBroken.Store(true)
+	rig.Must(w, w.Server.Put(contract.Object("c=1")))
+	synctest.Wait()
+	isBroken.Store(false)
+	rig.Must(w, w.Server.Put(contract.Object("d=1")))
+	rig.Settle(30 * time.Second)
+}
+
+func TestWatch_listsAfterAnEventOfAnUnknownTypeOrKind(t *testing.T) {
+	for _, words := range unknownWords {
+		behindRenamingProxy(t, words, func(w *contract.World, isBroken *atomic.Bool) {
+			sendThroughBrokenProxy(w, isBroken)
+			contract.Expect(w, "[a=1 b=1 c=1 d=1]", w.Cached())
+		})
+	}
+}
+
+func TestWatch_listsAfterAnEventOfAnotherKind(t *testing.T) {
 	behindRenamingProxy(t, rename{"ConfigMap", "Namespace"}, func(w *contract.World, isBroken *atomic.Bool) {
-		w.Start()
-		w.Server.ForgetRequests()
-
-		isBroken.Store(true)
-		rig.Must(w, w.Server.Put(contract.Object("stray=1")))
-		synctest.Wait()
-		isBroken.Store(false)
-		rig.Must(w, w.Server.Put(contract.Object("c=1")))
-
-		rig.Settle(30 * time.Second)
-		contract.Expect(w, "[a=1 b=1 c=1] []", w.Cached(), w.Server.Requests())
+		sendThroughBrokenProxy(w, isBroken)
+		contract.Expect(w, w.Differs("other-kind", "[a=1 b=1 d=1]", "[a=1 b=1 c=1 d=1]"), w.Cached())
 	})
 }
 

@@ -28,8 +28,8 @@ import (
 
 func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 	for want, b := range map[string]contract.Backend{
-		`"yes`:            {},
-		`"no: its client`: {IsUnwrapped: true},
+		`"yes`:            {ReadsOwnWrites: true},
+		`"no: its client`: {},
 		`"no: it needs`:   contract.Fakes[0],
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -53,7 +53,7 @@ func startAndExpectLog(w *contract.World, want string) {
 
 func TestInformer_leavesWritesToTheWatchIfItCannotEvaluateItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
 		w.Build("", func(o *metav1.ListOptions) {
 			o.ShardSelector = "shardRange(object.metadata.uid, '0x0000000000000000', '0x8000000000000000')"
 		})
@@ -72,26 +72,24 @@ func TestInformer_logsThatResponsesInCBORWaitForTheWatch(t *testing.T) {
 
 	featuretesting.SetFeatureDuringTest(t, features.ClientsAllowCBOR, true)
 	synctest.Test(t, func(t *testing.T) {
-		startAndExpectLog(contract.NewWorld(t, contract.Wrapped[0], contract.Hark), `"not for responses in CBOR`)
+		startAndExpectLog(contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark), `"not for responses in CBOR`)
 	})
 }
 
-func TestInformer_namesTheResourceInEachError(t *testing.T) {
+func TestInformer_namesTheResourceInTheErrorOfAList(t *testing.T) {
 	for _, clientType := range contract.ClientTypes {
-		for _, verb := range []string{"", "watch"} {
-			synctest.Test(t, func(t *testing.T) {
-				w := contract.NewWorld(t, contract.Backend{ClientType: clientType, IsUnwrapped: true}, contract.Hark)
-				var errs contract.Record
-				rig.Must(w, w.Informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) {
-					isNamed := strings.Contains(strings.ToLower(err.Error()), "configmap")
-					errs.Add("%t %t", isNamed, apierrors.IsNotFound(err))
-				}))
+		synctest.Test(t, func(t *testing.T) {
+			w := contract.NewWorld(t, contract.Backend{ClientType: clientType, IsUnwrapped: true}, contract.Hark)
+			var errs contract.Record
+			rig.Must(w, w.Informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) {
+				isNamed := strings.Contains(strings.ToLower(err.Error()), "configmap")
+				errs.Add("%t %t", isNamed, apierrors.IsNotFound(err))
+			}))
 
-				w.Server.Inject(harktest.Fault{Verb: verb, Code: 404, Message: "not here"})
-				w.Start()
-				contract.Expect(w, "[true true]", errs.Take())
-			})
-		}
+			w.Server.Inject(harktest.Fault{Code: 404, Message: "not here"})
+			w.Start()
+			contract.Expect(w, "[true true]", errs.Take())
+		})
 	}
 }
 
@@ -159,7 +157,7 @@ func TestInformer_namesTheRemedyForAStreamingListWithoutBookmarks(t *testing.T) 
 
 func TestInformer_logsTheRelistForAWriteToAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
 		w.Start()
 
 		// This copy of the config has the same address, but other connections.

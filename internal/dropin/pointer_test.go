@@ -14,7 +14,7 @@ import (
 )
 
 func TestInformer_hasOnePointerForOneVersion(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		seen := make(chan any, 100)
 		keeper := cache.ResourceEventHandlerFuncs{
 			AddFunc: func(obj any) { seen <- obj },
@@ -33,7 +33,7 @@ func TestInformer_hasOnePointerForOneVersion(t *testing.T) {
 		w.Add(keeper)
 		w.Start()
 
-		// On Hark, the first read gets the response to the write, and not its event.
+		// With ReadYourWrites, the first read gets the response to the write, and not its event.
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
 		w.Put("a=1")
 		read()

@@ -3,14 +3,15 @@ package dropin
 import (
 	"context"
 	"time"
-
-	"github.com/gocampus/hark/internal/support/sleep"
 )
 
 // A resync delivers all cached objects to a handler again. As in client-go, one
 // loop serves all handlers of an informer: it wakes every resyncCheckPeriod,
 // and resyncs the handlers that are due. So in effect a handler's period is
-// rounded up to a multiple of resyncCheckPeriod.
+// rounded up to a multiple of resyncCheckPeriod. Each list restarts that period.
+//
+// The unchanged objects of a relist count as a resync too. They go to the handlers
+// that were due at the last check, or that were added since.
 
 // minResyncPeriod is the shortest period that client-go allows.
 const minResyncPeriod = time.Second
@@ -18,23 +19,23 @@ const minResyncPeriod = time.Second
 // scheduleResyncs plans the resyncs of a new handler. It returns the period that
 // the handler gets, or 0 for none.
 func (i *SharedIndexInformer) scheduleResyncs(r *registration, wanted time.Duration) time.Duration {
-	// As in client-go, an informer without a period of its own resyncs no
-	// handler.
-	if wanted <= 0 || i.resync <= 0 {
-		return 0
-	}
-	wanted = max(wanted, minResyncPeriod)
-
 	i.mu.Lock()
 	defer i.mu.Unlock()
 
-	// runResyncs reads resyncCheckPeriod without the lock, so the period can be
-	// shortened only before the informer starts. A handler that is added later
-	// cannot get a shorter period than that.
-	if !i.isStarted {
-		i.resyncCheckPeriod = min(i.resyncCheckPeriod, wanted)
+	// As in client-go, an informer without a period of its own resyncs no
+	// handler.
+	if wanted > 0 && i.resync > 0 {
+		wanted = max(wanted, minResyncPeriod)
+
+		// planResyncCheck reads resyncCheckPeriod without the lock, so the period can
+		// be shortened only before the informer starts. A handler that is added later
+		// cannot get a shorter period than that.
+		if !i.isStarted {
+			i.resyncCheckPeriod = min(i.resyncCheckPeriod, wanted)
+		}
+		r.resyncPeriod = max(wanted, i.resyncCheckPeriod)
 	}
-	r.resyncPeriod = max(wanted, i.resyncCheckPeriod)
+
 	i.nextResyncs[r] = time.Now().Add(r.resyncPeriod)
 	return r.resyncPeriod
 }
@@ -46,20 +47,27 @@ func (i *SharedIndexInformer) cancelResyncs(r *registration) {
 	delete(i.nextResyncs, r)
 }
 
-// runResyncs resyncs the handlers, from the end of the first list until ctx ends.
+// planResyncCheck begins a new resyncCheckPeriod.
+func (i *SharedIndexInformer) planResyncCheck() {
+	if i.resyncCheckPeriod > 0 {
+		i.resyncTimer.Reset(i.resyncCheckPeriod)
+	}
+}
+
+// runResyncs resyncs the handlers until ctx ends.
 func (i *SharedIndexInformer) runResyncs(ctx context.Context) {
-	if i.resyncCheckPeriod <= 0 {
-		return
-	}
+	for {
+		select {
+		case <-i.resyncTimer.C:
+		case <-ctx.Done():
+			return
+		}
 
-	select {
-	case <-i.core.Synced():
-	case <-ctx.Done():
-		return
-	}
-
-	for sleep.For(ctx, i.resyncCheckPeriod) == nil {
-		for _, r := range i.takeDueResyncs(time.Now()) {
+		// The time is taken first, so that a handler with the same period as the check
+		// is due at each of them.
+		due := i.takeDueResyncs(time.Now())
+		i.planResyncCheck()
+		for _, r := range due {
 			r.handler.Resync()
 		}
 	}
@@ -72,7 +80,9 @@ func (i *SharedIndexInformer) takeDueResyncs(now time.Time) []*registration {
 
 	var due []*registration
 	for r, next := range i.nextResyncs {
-		if !now.Before(next) {
+		isDue := r.resyncPeriod > 0 && !now.Before(next)
+		r.isSpared.Store(!isDue)
+		if isDue {
 			due = append(due, r)
 			i.nextResyncs[r] = now.Add(r.resyncPeriod)
 		}

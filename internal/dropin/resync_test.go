@@ -76,3 +76,23 @@ func TestResync_queuesUpForASlowHandler(t *testing.T) {
 		contract.Expect(w, "[a=1>a=2 a=2>a=2 a=2>a=2 a=2>a=2]", events.Take())
 	})
 }
+
+func TestResync_waitsWhileListsFailAndCountsFromTheNext(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		times := resyncEvery(w, 10*time.Minute)(10 * time.Minute)
+		w.Start()
+		time.Sleep(time.Minute)
+
+		lift := w.Server.Inject(harktest.Fault{Code: 503})
+		w.Server.CloseWatches()
+		time.Sleep(25 * time.Minute)
+		contract.Expect(w, "[]", times.Take())
+
+		// The relist comes within a minute, and the resync ten minutes after it.
+		lift()
+		time.Sleep(10 * time.Minute)
+		contract.Expect(w, "1", len(times.Take()))
+		time.Sleep(2 * time.Minute)
+		contract.Expect(w, "1", len(times.Take()))
+	})
+}

@@ -13,21 +13,14 @@ import (
 	"github.com/gocampus/hark/internal/testing/contract"
 )
 
-// client-go ignores UIDs. Hark takes two different ones for two objects, but
-// must not conclude anything from an empty one.
-func TestHandler_getsTheSameObjectIfAUIDIsEmpty(t *testing.T) {
-	for name, test := range map[string]struct {
-		before, after types.UID
-		isReplaced    bool
-	}{
+// client-go ignores UIDs.
+func TestHandler_takesAnObjectWithAnotherUIDForTheSame(t *testing.T) {
+	for name, test := range map[string]struct{ before, after types.UID }{
 		"lost":     {before: "x"},
 		"gained":   {after: "x"},
-		"replaced": {before: "x", after: "y", isReplaced: true},
+		"replaced": {before: "x", after: "y"},
 	} {
-		run := func(
-			how, asClientGo, ifReplaced string,
-			change func(*contract.World, *watch.RaceFreeFakeWatcher),
-		) {
+		run := func(how, want string, change func(*contract.World, *watch.RaceFreeFakeWatcher)) {
 			t.Run(name+"/"+how, func(t *testing.T) {
 				contract.OnBoth(t, contract.Fakes[:1], func(w *contract.World) {
 					w.PutObject(withUID("a=1", test.before))
@@ -38,27 +31,21 @@ func TestHandler_getsTheSameObjectIfAUIDIsEmpty(t *testing.T) {
 
 					change(w, stream)
 					time.Sleep(time.Minute)
-
-					want := asClientGo
-					if test.isReplaced {
-						want = w.Differs(asClientGo, ifReplaced)
-					}
 					contract.Expect(w, want, events.Take())
 				})
 			})
 		}
 
-		const update, replacement = "[a=1>a=2]", "[delete:tombstone(default/a,a=1) add:a=2]"
-		run("update", update, replacement, func(_ *contract.World, stream *watch.RaceFreeFakeWatcher) {
+		const update = "[a=1>a=2]"
+		run("update", update, func(_ *contract.World, stream *watch.RaceFreeFakeWatcher) {
 			stream.Modify(withUID("a=2", test.after))
 		})
-		run("relist", update, replacement, func(w *contract.World, stream *watch.RaceFreeFakeWatcher) {
+		run("relist", update, func(w *contract.World, stream *watch.RaceFreeFakeWatcher) {
 			w.PutObject(withUID("a=2", test.after))
 			stream.Error(&apierrors.NewResourceExpired("too old").ErrStatus)
 		})
 
-		const deletion, tombstone = "[delete:a=2]", "[delete:tombstone(default/a,a=1)]"
-		run("deletion", deletion, tombstone, func(_ *contract.World, stream *watch.RaceFreeFakeWatcher) {
+		run("deletion", "[delete:a=2]", func(_ *contract.World, stream *watch.RaceFreeFakeWatcher) {
 			stream.Delete(withUID("a=2", test.after))
 		})
 	}

@@ -20,7 +20,7 @@ import (
 // transform that calls onTransform.
 func withLateWatch(t *testing.T, onTransform func(w *contract.World, obj any), test func(*contract.World)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			onTransform(w, obj)
 			return obj, nil
@@ -93,7 +93,7 @@ func TestOwnWrites_logWhenTooManyWaitForTheWatch(t *testing.T) {
 }
 
 func TestTransform_blocksNeitherNewIndexesNorWritesToTheStore(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.WithOwnWrites, func(w *contract.World) {
 		returned := make(chan struct{})
 		defer close(returned)
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {

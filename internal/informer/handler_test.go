@@ -223,7 +223,7 @@ func TestRegistration_isNotSyncedBeforeTheStore(t *testing.T) {
 		var l recorder
 		r := handle(t, i, l.handle, HandlerOptions{})
 		synctest.Wait()
-		expect(t, "events", l.take(), []string{"ADDED - > a@3 initial"})
+		expect(t, "events", l.take(), nil)
 		if r.Status().Synced {
 			t.Error("synced before the store")
 		}
@@ -232,6 +232,7 @@ func TestRegistration_isNotSyncedBeforeTheStore(t *testing.T) {
 		if err := r.WaitSync(t.Context()); err != nil {
 			t.Error(err)
 		}
+		expect(t, "events", l.take(), []string{"ADDED - > a@3 initial"})
 	})
 }
 

@@ -143,14 +143,14 @@ func TestStoreSink_appliesChangesOfHeldItemsDuringAList(t *testing.T) {
 	}
 }
 
-func TestFirstList_isReplacedInOneStepAfterItHasBrokenOff(t *testing.T) {
+func TestFirstList_leavesNothingIfItBreaksOff(t *testing.T) {
 	i := New(watchtest.New(), Options{})
 	sinkOf(i).Begin(true)
 	sinkOf(i).Put(watchtest.Object("a@5"))
 
 	sinkOf(i).Begin(true)
 	sinkOf(i).Put(watchtest.Object("b@8"))
-	expect(t, "store", content(i.Store()), []string{"a@5"})
+	expect(t, "store", content(i.Store()), nil)
 
 	sinkOf(i).Commit(wire.ParseVersion("8"), false)
 	expect(t, "store", content(i.Store()), []string{"b@8"})

@@ -18,7 +18,7 @@ import (
 // The code here works only for informers without a Scope. Those have a single
 // watcher, which is named placement.Shared.
 
-// applyUnchecked handles an event under Options.TrustsWatch. It copies the
+// applyUnchecked handles an event under Options.LikeClientGo. It copies the
 // object, which may borrow the reflector's buffer.
 func (w *watcher) applyUnchecked(t watch.EventType, object *wire.Object) {
 	switch t {

@@ -56,6 +56,14 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 		return !w.stateOf(s.Key.Namespace).IsStored()
 	})
 
+	// client-go leaves an object that has replaced another at its place in the list.
+	if len(skipped) == 0 && w.informer.options.LikeClientGo {
+		for _, change := range changes {
+			w.informer.notifyHandlers(change)
+		}
+		return
+	}
+
 	for _, r := range w.orderChanges(changes, skipped) {
 		w.informer.notifyHandlers(r.Change)
 	}

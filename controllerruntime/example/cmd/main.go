@@ -20,6 +20,7 @@ import (
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	ctrlwebhook "sigs.k8s.io/controller-runtime/pkg/webhook"
 
+	"github.com/gocampus/hark/clientgo"
 	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 	"github.com/gocampus/hark/controllerruntime/example/internal/controller"
 	"github.com/gocampus/hark/controllerruntime/example/internal/webhook"
@@ -67,6 +68,9 @@ func run(ctx context.Context, config *rest.Config, o options) error {
 	// The dashboard is passed to the manager, which reports to it, and to
 	// addDashboard, which serves its pages.
 	board := dash.New(dash.Options{Program: operatorName})
+
+	// Reconcile counts on the cache to show the pods that it has just created.
+	config = clientgo.ReadYourWrites(config)
 	mgr, err := harkctrl.NewManager(config, ctrl.Options{ // was ctrl.NewManager
 		Scheme:                  newScheme(),
 		Metrics:                 metricsserver.Options{BindAddress: o.metrics},

@@ -46,6 +46,9 @@ type Change struct {
 	// from a list, which gets Event.FinalStateUnknown.
 	Final *wire.Object
 
+	// IgnoresUIDs takes all states of the key for those of one object.
+	IgnoresUIDs bool
+
 	// Received is when the change was queued.
 	Received time.Time
 }

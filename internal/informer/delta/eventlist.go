@@ -66,6 +66,8 @@ type entry struct {
 	// certain to be the final state.
 	isFinal bool
 
+	ignoresUIDs bool // see Change.IgnoresUIDs
+
 	// A mark uses only these fields and the ring: see FIFO.Mark.
 	isMark  bool
 	reached chan<- struct{}
@@ -130,6 +132,8 @@ func (l *eventList) addEntry(c Change, older *entry) {
 		cause:    c.Cause,
 		received: c.Received,
 		older:    older,
+
+		ignoresUIDs: c.IgnoresUIDs,
 	}
 	e.updateLastState(c)
 	if older != nil {
@@ -175,18 +179,23 @@ func (e *entry) updateLastState(c Change) {
 	switch {
 	case e.before == nil:
 		// The handler knows no object whose deletion it could be told of.
-	case c.New != nil && !c.New.HasOtherUID(e.before):
+	case c.New != nil && !e.isSuccessor(c.New):
 		// The object still exists, or has come back.
 		e.last = nil
 		e.isFinal = false
-	case c.Final != nil && !c.Final.HasOtherUID(e.before):
+	case c.Final != nil && !e.isSuccessor(c.Final):
 		e.last = c.Final
 		e.isFinal = true
-	case c.Old != nil && !c.Old.HasOtherUID(e.before):
+	case c.Old != nil && !e.isSuccessor(c.Old):
 		// The object is gone without a DELETED event, as after a relist.
 		e.last = c.Old
 		e.isFinal = false
 	}
+}
+
+// isSuccessor reports whether a state belongs to another object than e.before.
+func (e *entry) isSuccessor(state *wire.Object) bool {
+	return !e.ignoresUIDs && state.HasOtherUID(e.before)
 }
 
 // producesEvent reports whether the entry causes an event: a change or a resync.
@@ -275,7 +284,7 @@ func (l *eventList) popEvent(e *entry) Event {
 		event.New = e.after
 	case e.after == nil:
 		event.setDeleted(e)
-	case e.after.HasOtherUID(e.before):
+	case e.isSuccessor(e.after):
 		event.setDeleted(e)
 		event.Merged = 0 // the Added event reports them
 

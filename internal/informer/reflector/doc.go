@@ -38,7 +38,7 @@
 //     connections, it retries with a growing pause. Status.Reason has the
 //     error.
 //   - If watches keep failing while lists work, a list follows each failed
-//     watch.
+//     watch. With Options.LikeClientGo, it follows most failures at once.
 //   - A refused connection may mean that the server is being restored from a
 //     backup, which lowers its version. So the reflector checks that version
 //     before it watches again, except with Options.LikeClientGo. After a long

@@ -115,5 +115,9 @@ func (d *watchdog) stop(cause error) {
 	defer d.mu.Unlock()
 	d.stopped = true
 	d.timer.Stop()
+
+	// The runtime may keep a stopped timer until its time has come, and report
+	// would keep the whole informer in memory.
+	d.report = nil
 	d.cancel(cause)
 }

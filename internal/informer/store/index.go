@@ -29,11 +29,18 @@ type index struct {
 	name      string
 	indexFunc IndexFunc
 	buckets   map[string]*indexBucket
+
+	passesPanics bool // see Options.PassesPanics
 }
 
 // newIndex returns an index without records.
-func newIndex(name string, indexFunc IndexFunc) *index {
-	return &index{name: name, indexFunc: indexFunc, buckets: map[string]*indexBucket{}}
+func (s *Store) newIndex(name string, indexFunc IndexFunc) *index {
+	return &index{
+		name:         name,
+		indexFunc:    indexFunc,
+		buckets:      map[string]*indexBucket{},
+		passesPanics: s.passesPanics,
+	}
 }
 
 // indexBucket holds the records under one value of an index.
@@ -87,6 +94,9 @@ func (l *bucketList) without(x *index) *bucketList {
 // panics, the only value is Unindexed, and err says why.
 func (x *index) computeValues(dst []string, object *wire.Object) (values []string, err error) {
 	defer func() {
+		if x.passesPanics {
+			return
+		}
 		if r := recover(); r != nil {
 			values = []string{Unindexed}
 			err = fmt.Errorf("store: index %q panicked at %s: %v\n%s",
@@ -187,7 +197,7 @@ func (w *Writer) AddIndex(name string, indexFunc IndexFunc) error {
 		return fmt.Errorf("there is an index %q already", name)
 	}
 
-	x := newIndex(name, indexFunc)
+	x := s.newIndex(name, indexFunc)
 	var failures []error
 	compute := func(object *wire.Object) []string {
 		values, err := x.computeValues(nil, object)

@@ -35,6 +35,7 @@ type Store struct {
 	indexes        []*index
 	indexFailures  uint64 // failed calls of index functions
 	lastIndexError error  // of the newest such call
+	passesPanics   bool   // see Options.PassesPanics; it never changes
 
 	// period is a coarse clock for the age of the overlay's entries, which ticks
 	// only while the watch makes progress: see Writer.NoteProgress.
@@ -69,13 +70,17 @@ type record struct {
 type Options struct {
 	// Indexes maps the name of each index to its function.
 	Indexes map[string]IndexFunc
+
+	// PassesPanics lets the panic of an index function reach the caller of the
+	// Writer. The change that has caused it is not stored.
+	PassesPanics bool
 }
 
 // New returns an empty store and its Writer.
 func New(o Options) (*Store, *Writer) {
-	s := &Store{records: map[watch.Key]*record{}}
+	s := &Store{records: map[watch.Key]*record{}, passesPanics: o.PassesPanics}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
-		s.indexes = append(s.indexes, newIndex(name, o.Indexes[name]))
+		s.indexes = append(s.indexes, s.newIndex(name, o.Indexes[name]))
 	}
 
 	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}

@@ -61,8 +61,8 @@ func OnEachClient(t *testing.T, backends []Backend, test func(*World)) {
 	}
 }
 
-// connect sets the clients to ones that are made from config.
-func (w *World) connect(config *rest.Config) {
+// Connect sets the clients to ones that are made from config.
+func (w *World) Connect(config *rest.Config) {
 	w.Config = config
 	w.Client = kubernetes.NewForConfigOrDie(config)
 	w.Dynamic = dynamic.NewForConfigOrDie(config)

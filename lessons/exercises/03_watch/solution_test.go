@@ -93,11 +93,11 @@ func TestHandler_addsTheKey(t *testing.T) {
 	pass(t, "入队验证通过")
 }
 
-// 换成 Hark 的 informer 之后，即使 watch 有延迟，缓存里也立刻有自己创建的 Pod。
+// 换成 Hark 的 informer 并选用 ReadYourWrites 之后，即使 watch 有延迟，缓存里也立刻有自己创建的 Pod。
 func TestBuildInformer_onHark(t *testing.T) {
 	server := harktest.Start(t)
 	server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
-	client := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config()))
+	client := kubernetes.NewForConfigOrDie(clientgo.ReadYourWrites(server.Config()))
 	informer, err := BuildInformer(client, "default")
 	if err != nil || informer == nil {
 		t.Skip("请先让 TestBuildInformer 通过")

@@ -101,8 +101,8 @@ var (
 		"Pods on the API server: {clientgo} with client-go, {hark} with Hark.",
 		"API server 上实际的 Pod 数：client-go {clientgo} 个，Hark {hark} 个。")
 	DemoLateWatchWhy = message(
-		"client-go's cache waits for the watch, so the controller created {extra} too many; avoiding that takes extra code. Hark's cache showed the controller's own writes at once.",
-		"client-go 的缓存要等 watch 事件到了才更新，所以控制器多建了 {extra} 个，要避免就得另写代码。用 Hark 时，控制器立刻就能从缓存读到自己的写入。")
+		"client-go's cache waits for the watch, so the controller created {extra} too many; avoiding that takes extra code. With the option ReadYourWrites, Hark's cache showed the controller's own writes at once.",
+		"client-go 的缓存要等 watch 事件到了才更新，所以控制器多建了 {extra} 个，要避免就得另写代码。Hark 启用了 ReadYourWrites，控制器立刻就能从缓存读到自己的写入。")
 )
 
 // Part 7: the heaps of both informers.

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
+	"github.com/gocampus/hark/clientgo"
 	examplev1 "github.com/gocampus/hark/controllerruntime/example/internal/api/v1"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
@@ -59,7 +60,7 @@ func runManager(ctx context.Context, cfg *rest.Config) error {
 	if err := errors.Join(corev1.AddToScheme(scheme), examplev1.AddToScheme(scheme)); err != nil {
 		return err
 	}
-	mgr, err := harkctrl.NewManager(cfg, ctrl.Options{
+	mgr, err := harkctrl.NewManager(clientgo.ReadYourWrites(cfg), ctrl.Options{
 		Scheme:     scheme,
 		Metrics:    metricsserver.Options{BindAddress: "0"},
 		Controller: config.Controller{SkipNameValidation: new(true)},

@@ -42,10 +42,10 @@ type PoolReconciler struct {
 // Reconcile creates and deletes pods until the Pool has the desired number, all
 // of the current revision.
 //
-// It relies on read-your-writes: the list of pods must include those that the
-// last reconcile created. With a cache that lags behind, it would create too
-// many pods, because their names are generated. So without Hark it would have
-// to remember the pods that it expects to see, as the ReplicaSet controller
+// It relies on clientgo.ReadYourWrites: the list of pods must include those that
+// the last reconcile created. With a cache that lags behind, it would create too
+// many pods, because their names are generated. So without that choice it would
+// have to remember the pods that it expects to see, as the ReplicaSet controller
 // does.
 func (r *PoolReconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Result, error) {
 	var pool examplev1.Pool

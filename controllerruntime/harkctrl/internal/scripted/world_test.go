@@ -11,7 +11,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"reflect"
 	goruntime "runtime"
 	"slices"
 	"strconv"
@@ -180,7 +179,6 @@ type world struct {
 	failures  map[string]bool // their number depends on jitter
 	watches   map[string]bool
 	calls     map[string][]any
-	resyncs   bool // the options have a SyncPeriod
 }
 
 // run starts a cache with the pod "a", plays a history and returns what was seen.
@@ -195,7 +193,6 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 
 	synctest.Test(t, func(t *testing.T) {
 		w.t = t
-		w.resyncs = o.SyncPeriod != nil
 		w.put("a")
 
 		mapper := meta.NewDefaultRESTMapper(nil)
@@ -387,9 +384,7 @@ func (w *world) expire() {
 	w.settle()
 }
 
-// handler records its calls. It turns those of the stock cache into what Hark
-// intends: a re-created object gives a deletion and an addition, and a relist
-// gives nothing for an unchanged object.
+// handler records its calls.
 func (w *world) handler(name string) toolscache.ResourceEventHandler {
 	record := func(obj any, more any) {
 		key := name + " " + must.Get(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
@@ -399,19 +394,8 @@ func (w *world) handler(name string) toolscache.ResourceEventHandler {
 	}
 
 	return toolscache.ResourceEventHandlerDetailedFuncs{
-		AddFunc: func(obj any, initial bool) { record(obj, initial) },
-		UpdateFunc: func(old, obj any) {
-			before := old.(client.Object)
-			switch {
-			case w.isStock() && before.GetUID() != obj.(client.Object).GetUID():
-				record(toolscache.DeletedFinalStateUnknown{Key: "n/" + before.GetName(), Obj: old}, nil)
-				record(obj, false)
-			case w.resyncs, !reflect.DeepEqual(snapshot(old), snapshot(obj)):
-				record(obj, old)
-			case !w.isStock() && reflect.DeepEqual(old, obj):
-				record(obj, old)
-			}
-		},
+		AddFunc:    func(obj any, initial bool) { record(obj, initial) },
+		UpdateFunc: func(old, obj any) { record(obj, old) },
 		DeleteFunc: func(obj any) { record(obj, nil) },
 	}
 }
@@ -421,14 +405,6 @@ func snapshot(v any) any {
 	if tombstone, ok := v.(toolscache.DeletedFinalStateUnknown); ok {
 		tombstone.Obj = snapshot(tombstone.Obj)
 		return tombstone
-	}
-
-	// A custom resource has its kind only if a list has brought it. The caches
-	// list at different times, so the kind is not compared.
-	if pod, ok := v.(*customPod); ok {
-		pod = new(*pod)
-		pod.TypeMeta = metav1.TypeMeta{}
-		v = pod
 	}
 
 	if obj, ok := v.(runtime.Object); ok {

@@ -93,14 +93,14 @@ func Start(ctx context.Context, config *rest.Config, way string, start StartFunc
 }
 
 // connect sets s.Client. On Hark, the client is made from a config of
-// clientgo.WrapConfig, so that the informers see its writes without waiting for
+// clientgo.ReadYourWrites, so that the informers see its writes without waiting for
 // the watch.
 func (s *Side) connect(config *rest.Config, way string) error {
 	config = rest.CopyConfig(config)
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.Wrap(flaky.Intercept(s.countResponse))
 	if way != ClientGo {
-		config = clientgo.WrapConfig(config)
+		config = clientgo.ReadYourWrites(config)
 	}
 
 	client, err := kubernetes.NewForConfig(config)

@@ -1,0 +1,49 @@
+package writes
+
+import (
+	"net/http"
+
+	"k8s.io/client-go/rest"
+)
+
+// Audience says which informers show the writes that pass a Hub.
+type Audience uint8
+
+const (
+	// ForHark means the informers of Hark's own API.
+	ForHark Audience = iota
+	// ForDropIns means the informers behind the interfaces of client-go. They show
+	// writes early only if the program has asked for that.
+	ForDropIns
+	// ForNobody leaves the hub to serve FindHub, ReportSecrets and ReportVersion.
+	ForNobody
+)
+
+// DropInHub returns the hub ForDropIns of a configuration, or nil if it has none.
+// It calls the configuration's wrappers, but sends no request.
+func DropInHub(config *rest.Config) *Hub {
+	p := new(probe)
+	if config.WrapTransport != nil {
+		config.WrapTransport(p)
+	}
+	return p.hub
+}
+
+// probe is the transport that DropInHub has wrapped. The user's wrappers cannot be
+// looked into from above, but the hubs lie below them, and so can find the probe.
+type probe struct {
+	http.RoundTripper // nil
+	hub               *Hub
+}
+
+// answerProbe notes the hub in the probe, if next leads to one.
+func (h *Hub) answerProbe(next http.RoundTripper) {
+	switch next := next.(type) {
+	case *transport:
+		h.answerProbe(next.next)
+	case *probe:
+		if h.Audience == ForDropIns {
+			next.hub = h
+		}
+	}
+}
