@@ -39,7 +39,7 @@ func withOwnWrites(config *rest.Config, err error) (*rest.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return clientgo.WrapConfig(config), nil
+	return clientgo.ReadYourWrites(config), nil
 }
 
 var _ = ginkgo.ReportAfterSuite("replacement", func(ginkgo.Report) {

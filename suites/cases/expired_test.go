@@ -147,14 +147,8 @@ func TestCase09_ExpiredContinueTokenStartsAFullList(t *testing.T) {
 				w.Compact()
 				rig.Settle(time.Minute)
 
-				events := l.take()
-				if slices.Index(events, "DELETED b=1 initial?") > slices.Index(events, "ADDED aa=1 initial") {
-					t.Errorf("got %q; want the deletion of b before the objects of the second list", events)
-				}
-				slices.Sort(events)
-				expect(t, "events", events,
-					"ADDED a=1 initial, ADDED aa=1 initial, ADDED b=1 initial, ADDED c=1 initial, "+
-						"ADDED d=1 initial, ADDED e=1 initial, DELETED b=1 initial?, MODIFIED a=1>2 initial")
+				expect(t, "events", l.take(),
+					"ADDED a=2 initial, ADDED aa=1 initial, ADDED c=1 initial, ADDED d=1 initial, ADDED e=1 initial")
 				expect(t, "store", content(i), "a=2, aa=1, c=1, d=1, e=1")
 
 				want := strings.Repeat("list rv= limit=2 continue, ", page)
