@@ -153,6 +153,29 @@ func (t podTransport) WrappedRoundTripper() http.RoundTripper { return t.next }
 // waits a second, so that replicas try for the Lease in the order of their
 // starts.
 func (o *operator) start(name, forbidden string) *pod {
+	p := o.launch(name, forbidden)
+	o.mu.Lock()
+	o.pods = append(o.pods, p)
+	o.mu.Unlock()
+
+	time.Sleep(time.Second)
+	return p
+}
+
+// restart replaces a replica that has exited, as the kubelet would. The person on
+// call reads the logs of both processes.
+func (o *operator) restart(old *pod) {
+	time.Sleep(time.Second)
+	p := o.launch(old.name+"2", old.forbidden.Load().(string))
+	fmt.Fprint(&p.log, old.log.String())
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.pods[slices.Index(o.pods, old)] = p
+}
+
+// launch starts the process of a replica.
+func (o *operator) launch(name, forbidden string) *pod {
 	p := &pod{
 		name:     name,
 		board:    dash.New(dash.Options{Program: "site-operator"}),
@@ -173,8 +196,12 @@ func (o *operator) start(name, forbidden string) *pod {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := run(ctx); ctx.Err() == nil {
+		err := run(ctx)
+		if ctx.Err() == nil {
 			p.exit.Store(fmt.Sprint(err))
+		}
+		if ctx.Err() == nil && errors.Is(err, replicas.ErrLeaseLost) {
+			o.restart(p)
 		}
 	})
 
@@ -185,12 +212,6 @@ func (o *operator) start(name, forbidden string) *pod {
 		defer o.mu.Unlock()
 		o.pods = slices.DeleteFunc(o.pods, func(other *pod) bool { return other == p })
 	}
-
-	o.mu.Lock()
-	o.pods = append(o.pods, p)
-	o.mu.Unlock()
-
-	time.Sleep(time.Second)
 	return p
 }
 
@@ -241,8 +262,9 @@ func (o *operator) newHarkManager(
 func (o *operator) stop() {
 	close(o.released)
 	o.held.Unlock()
-	for _, p := range o.runningPods() {
-		p.stop()
+	// A pod may be replaced while it is being stopped.
+	for pods := o.runningPods(); len(pods) > 0; pods = o.runningPods() {
+		pods[0].stop()
 	}
 }
 

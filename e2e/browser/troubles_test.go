@@ -57,6 +57,7 @@ const (
 	checked   = "Checked: no watch reports a lasting failure. No reconcile is failing"
 	noWarning = "!level=WARN"
 	noError   = "!level=ERROR"
+	leaseLost = "the lease is lost"
 )
 
 // standsBy is a standby that does not know the trouble, and must not speak for
@@ -172,6 +173,7 @@ var troubles = map[string]onCall{
 		leader: told{page: []string{"all workers are busy", "!catching up"}},
 	},
 	"lost Lease beside a forbidden kind": {
+		exit:      leaseLost,
 		forbidden: "services",
 		plant: func(o *operator, _, _ *pod) {
 			o.server.Inject(harktest.Fault{Resource: "leases", Code: 403})
@@ -182,6 +184,7 @@ var troubles = map[string]onCall{
 		standby: told{alerts: 2, page: []string{"no leader"}},
 	},
 	"first failed writes of the Lease, beside a forbidden kind": {
+		exit:      leaseLost,
 		forbidden: "services",
 		plant:     failLeaseWritesLater,
 		after:     3 * time.Second,
@@ -194,6 +197,7 @@ var troubles = map[string]onCall{
 		standby: told{alerts: 1, page: []string{"services: forbidden", "!no leader"}},
 	},
 	"Lease that comes back": {
+		exit: leaseLost,
 		plant: func(o *operator, _, b *pod) {
 			b.stop()
 			lift := o.server.Inject(harktest.Fault{Resource: "leases", Code: 500})
@@ -204,7 +208,7 @@ var troubles = map[string]onCall{
 		},
 		after:   time.Minute,
 		standby: standsBy,
-		leader:  told{page: []string{allClear, "it had lost the Lease, and has renewed it"}},
+		leader:  told{page: []string{allClear, "went from a to a2: its holder did not renew it in time"}},
 	},
 	"panic": {
 		plant:   one("panic"),
@@ -467,6 +471,7 @@ var troubles = map[string]onCall{
 		standby: told{alerts: 1, page: []string{"secrets: throttled", "!no leader"}},
 	},
 	"failing server": {
+		exit:   leaseLost,
 		plant:  failWatches(harktest.Fault{Code: 503}),
 		after:  time.Minute,
 		firing: []string{"InformerStale"},
@@ -480,7 +485,22 @@ var troubles = map[string]onCall{
 		},
 		standby: told{alerts: 1, page: []string{"and 2 more informers: server error"}},
 	},
+	// No process that has ever synced is left to report a stale cache.
+	"failing server, and only restarted replicas": {
+		exit: leaseLost,
+		plant: func(o *operator, _, b *pod) {
+			b.stop()
+			o.server.Inject(harktest.Fault{Code: 503})
+			o.server.CloseWatches()
+			time.Sleep(time.Minute)
+			o.start("b2", "")
+		},
+		after:  time.Minute,
+		firing: []string{"ControllerNotSynced"},
+		leader: told{alerts: 1, page: []string{"server error"}, log: []string{"lease lost"}},
+	},
 	"lost Lease": {
+		exit: leaseLost,
 		plant: func(o *operator, _, _ *pod) {
 			o.server.Inject(harktest.Fault{Resource: "leases", Code: 500})
 		},
@@ -566,6 +586,7 @@ var troubles = map[string]onCall{
 		standby: told{alerts: 1, page: []string{"server error"}},
 	},
 	"Lease that cannot be written, beside a revoked permission": {
+		exit: leaseLost,
 		plant: func(o *operator, a, b *pod) {
 			o.server.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: 500})
 			failWatches(harktest.Fault{Resource: "secrets", Code: 403})(o, a, b)

@@ -5,6 +5,7 @@ package checkers
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -48,6 +49,9 @@ type replica struct {
 	delays  *random // of reconciles
 }
 
+// exitLeaseLost is the exit code of a replica that has lost its last Lease.
+const exitLeaseLost = 3
+
 // replicaMain returns the exit code of a replica.
 func replicaMain(settings string) int {
 	go func() {
@@ -60,10 +64,13 @@ func replicaMain(settings string) int {
 	defer stop()
 	err := new(replica).run(ctx, settings)
 	slog.Info("The replica has ended", "error", err)
-	if ctx.Err() == nil {
-		return 1
+	switch {
+	case ctx.Err() != nil:
+		return 0
+	case errors.Is(err, replicas.ErrLeaseLost):
+		return exitLeaseLost
 	}
-	return 0
+	return 1
 }
 
 func (r *replica) run(ctx context.Context, settings string) error {

@@ -4,6 +4,7 @@ package checkers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,6 +18,7 @@ import (
 	applyrbacv1 "k8s.io/client-go/applyconfigurations/rbac/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
 )
 
@@ -54,7 +56,8 @@ type shardsChecker struct {
 // process is one life of a replica.
 type process struct {
 	cmd    *exec.Cmd
-	ended  time.Time // zero while it runs
+	ended  time.Time     // set before done is closed
+	done   chan struct{} // closed when it has ended
 	pauses []interval
 }
 
@@ -105,6 +108,7 @@ func (s *shardsChecker) run() {
 		}
 	})
 	activities.Wait()
+	s.restartExited()
 
 	s.awaitNoDifference("at rest each key has seen all that it reads", s.findOutdatedKeys)
 	// The replicas end first, because an unfinished reconcile counts until the end
@@ -158,7 +162,18 @@ func (s *shardsChecker) disturbNamespace(r *random) {
 	s.whileOutOfScope(namespace, func() { time.Sleep(r.duration(2 * time.Second)) })
 }
 
+// restartExited replaces the replicas that have lost their Leases, as the kubelet would.
+func (s *shardsChecker) restartExited() {
+	for i, p := range s.running {
+		if chans.IsClosed(p.done) {
+			s.amounts.increment("processes that lost their Leases")
+			s.startReplica(i)
+		}
+	}
+}
+
 func (s *shardsChecker) disturbReplica(r *random) {
+	s.restartExited()
 	i := r.intN(replicaCount)
 	switch r.intN(4) {
 	case 0:
@@ -206,8 +221,18 @@ func (s *shardsChecker) startReplica(i int) {
 	if err := cmd.Start(); err != nil {
 		panic(err)
 	}
-	s.running[i] = &process{cmd: cmd}
-	s.processes = append(s.processes, s.running[i])
+	p := &process{cmd: cmd, done: make(chan struct{})}
+	s.running[i] = p
+	s.processes = append(s.processes, p)
+
+	go func() {
+		defer close(p.done)
+		_ = cmd.Wait() // the exit code is -1 after a signal
+		p.ended = time.Now()
+		if code := cmd.ProcessState.ExitCode(); code > 0 && code != exitLeaseLost {
+			s.violate("a replica ends only if it has lost its Leases", "exit code %d", code)
+		}
+	}()
 }
 
 func (s *shardsChecker) pause(p *process, duration time.Duration) {
@@ -216,6 +241,10 @@ func (s *shardsChecker) pause(p *process, duration time.Duration) {
 	time.Sleep(duration)
 	s.signal(p, syscall.SIGCONT)
 	p.pauses = append(p.pauses, interval{start, time.Now()})
+
+	// A process that has lost its Leases meanwhile needs a moment to end.
+	time.Sleep(2 * time.Second)
+	s.restartExited()
 }
 
 // end sends a signal, and waits for the end of the process.
@@ -226,25 +255,18 @@ func (s *shardsChecker) end(p *process, signal syscall.Signal) {
 		s.signal(p, syscall.SIGKILL)
 	})
 	defer deadline.Stop()
-
-	_ = p.cmd.Wait() // the exit code is -1 after a signal
-	p.ended = time.Now()
-	if code := p.cmd.ProcessState.ExitCode(); code > 0 {
-		s.violate("a replica does not end by itself", "exit code %d", code)
-	}
+	<-p.done
 }
 
 func (s *shardsChecker) signal(p *process, signal syscall.Signal) {
-	if err := p.cmd.Process.Signal(signal); err != nil {
+	if err := p.cmd.Process.Signal(signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		s.t.Error(err)
 	}
 }
 
 func (s *shardsChecker) killReplicas() {
 	for _, p := range s.processes {
-		if p.ended.IsZero() {
-			s.end(p, syscall.SIGKILL)
-		}
+		s.end(p, syscall.SIGKILL)
 	}
 }
 

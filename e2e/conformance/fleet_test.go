@@ -228,6 +228,7 @@ func (f *fleet) play(do func(m *member)) {
 
 	for ctx.Err() == nil {
 		wait(ctx, time.Duration(1000+f.rng.IntN(3000))*time.Millisecond)
+		f.restartExited()
 		m := f.members[f.rng.IntN(len(f.members))]
 
 		// At least half of the calls go to the leader, if there is one.
@@ -242,6 +243,27 @@ func (f *fleet) play(do func(m *member)) {
 	}
 
 	<-changing
+
+	// A process that was frozen last needs a moment to end.
+	wait(f.t.Context(), 2*time.Second)
+	f.restartExited()
+}
+
+// leaseLost is part of the error with which a former leader exits.
+const leaseLost = "has lost its Lease"
+
+// restartExited replaces the processes that have lost their Leases, as the kubelet would.
+func (f *fleet) restartExited() {
+	for _, m := range f.members {
+		said, _ := os.ReadFile(m.logs.Name())
+		if !strings.Contains(string(said[m.said:]), leaseLost) {
+			continue
+		}
+		if err := m.cmd.Wait(); m.cmd.ProcessState.ExitCode() != 1 {
+			f.t.Errorf("%s has lost its Lease, and ends with %v", m.name, err)
+		}
+		f.launch(m)
+	}
 }
 
 func (f *fleet) holder() string {
@@ -291,6 +313,10 @@ func (f *fleet) terminate(m *member) (released bool) {
 	// A process that had only just started held no Lease.
 	if strings.Contains(output, "ended before it had listed") {
 		return true
+	}
+
+	if strings.Contains(output, leaseLost) {
+		return false
 	}
 
 	_, why, found := strings.Cut(output, "could not be released")

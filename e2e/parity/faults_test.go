@@ -43,19 +43,23 @@ func TestLastingFaults(t *testing.T) {
 
 // deployment says which replicas run during a fault.
 type deployment struct {
-	name       string
-	hasStandby bool
-	stopRound  int // the round before which the leader stops, or 0
+	name string
+	// standbyDelay lies between the starts of the replicas, and so between the
+	// ends of their watches. It is 0 if there is no standby.
+	standbyDelay time.Duration
+	stopRound    int // the round before which the leader stops, or 0
 }
 
 // A refusal does not end the open watches, which last for watchSeconds. So the
 // leader first meets it in round 24, and the standby in round 28. The leader
-// stops either before or after both.
+// stops either before or after both. A late standby stays healthy for so long that
+// a hark.Manager hands its Lease over, and exits.
 var deployments = []deployment{
-	{"one replica", false, 0},
-	{"two replicas", true, 0},
-	{"leader stops, old watches", true, 10},
-	{"leader stops, new watches", true, 40},
+	{"one replica", 0, 0},
+	{"two replicas", standbyDelay, 0},
+	{"late standby", lateStandbyDelay, 0},
+	{"leader stops, old watches", standbyDelay, 10},
+	{"leader stops, new watches", standbyDelay, 40},
 }
 
 const (
@@ -65,9 +69,8 @@ const (
 	// random part of it.
 	roundTime = 10 * time.Second
 
-	// standbyDelay lies between the starts of the replicas, and so between the
-	// ends of their watches.
-	standbyDelay = 40 * time.Second
+	standbyDelay     = 40 * time.Second
+	lateStandbyDelay = 120 * time.Second
 )
 
 // besideFault measures Tasks that read no pods, under a controller that owns
@@ -77,7 +80,8 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 	catchUpCost := 0
 	// A new leader lists its small kinds. That ends their watches, so it also
 	// meets the fault earlier.
-	if d.stopRound > 0 {
+	mayHandOver := d.standbyDelay == lateStandbyDelay
+	if d.stopRound > 0 || mayHandOver {
 		catchUpCost = 20
 	}
 
@@ -85,7 +89,8 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 		guaranteeCost: catchUpCost,
 		name:          name,
 		watches:       []watch{owns[corev1.Pod]()},
-		hasStandby:    d.hasStandby,
+		hasStandby:    d.standbyDelay > 0,
+		mayHandOver:   mayHandOver,
 		faultyKind:    fault.Resource,
 		reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
 			if task.Spec.Value == "reader" {
@@ -101,8 +106,8 @@ func besideFault(name string, fault harktest.Fault, d deployment) *scenario {
 			}
 
 			w.start()
-			time.Sleep(standbyDelay)
-			if d.hasStandby {
+			time.Sleep(max(d.standbyDelay, standbyDelay))
+			if d.standbyDelay > 0 {
 				w.start()
 			}
 

@@ -2,6 +2,7 @@ package parity
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/replicas"
 )
 
 // scenario is a reconciler, and what happens around it.
@@ -33,6 +35,10 @@ type scenario struct {
 
 	// hasStandby turns on leader election, so that play can start a second replica.
 	hasStandby bool
+
+	// mayHandOver lets a leader exit after it has handed its Lease to the standby.
+	// It is not restarted, because the fault may keep any side from starting.
+	mayHandOver bool
 
 	// faultyKind is the resource that play breaks, or "". Warnings that name it
 	// are justified, and do not count against Hark.
@@ -125,7 +131,10 @@ func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 			runController, err := on.build(rest.CopyConfig(config), w.notingLeader(s, stopReplica))
 			w.check(err)
 			running.Go(func() {
-				if err := runController(ctx); err != nil {
+				switch err := runController(ctx); {
+				case s.mayHandOver && errors.Is(err, replicas.ErrLeaseLost):
+					t.Logf("%s: %v", on.name, err)
+				case err != nil:
 					t.Errorf("%s: %v", on.name, err)
 				}
 			})

@@ -19,11 +19,6 @@ type cell struct {
 // field is a regular expression, and each entry needs a reason that a user would
 // accept.
 var tolerated = []struct{ shape, event, side, figure string }{
-	// A new leader brings its caches up to date, which takes a list of small kinds,
-	// and of all kinds after an outage. A program on the peer exits when it loses
-	// its Lease, and then lists everything too.
-	{".*", "start.*|refused-(30s|5m.*|10m)|reset-30s|black-hole|lease-500", "hark.Manager", "lists|reads|KiB"},
-
 	// The peer never notices the restore, and keeps its wrong caches.
 	{".*", "restore,(refused|closed|timeout|black-hole)", ".*", "lists|reads|KiB"},
 

@@ -47,11 +47,6 @@ const (
 func measure(t *testing.T, s shape, e event, side side) (r result) {
 	seed := randtest.Seed(t)
 	synctest.Test(t, func(t *testing.T) { r = newWorld(t, s, e, seed).run(t.Context(), e, side) })
-
-	// Hark's elector does not report a loss. It stops the work by this rule.
-	if side == harkManager && r.leaseGap > renewDeadline {
-		r.leasesLost++
-	}
 	t.Log(cell{s, e, side}.describe(r))
 	return r
 }

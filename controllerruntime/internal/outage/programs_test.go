@@ -35,9 +35,10 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/informer"
+	"github.com/gocampus/hark/internal/election"
+	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
 )
 
 // side is the library on which the program is built.
@@ -122,6 +123,20 @@ func (w *world) keepWriting(ctx context.Context, api kubernetes.Interface) {
 // loses the Lease. This one goes on, so that its recovery can be measured.
 func (w *world) keepLease(ctx context.Context, api kubernetes.Interface) {
 	lead(ctx, api, "leader", func() { w.locked(func() { w.result.leasesLost++ }) })
+}
+
+// keepHarksLease is keepLease for Hark's election. Its member never begins to
+// work, so the Elector goes on after a loss too.
+func (w *world) keepHarksLease(ctx context.Context, client *kube.Client, logger *slog.Logger) {
+	elector := must.Get(election.New(client, election.Options{Namespace: "default", Name: "leader", Logger: logger}))
+	elector.Join(func(termCtx context.Context, term *membership.Term) {
+		select {
+		case <-term.Ending():
+		case <-termCtx.Done():
+			w.locked(func() { w.result.leasesLost++ })
+		}
+	}).SetReady(nil)
+	_ = elector.Run(ctx) // It fails if it is stopped during an outage.
 }
 
 func lead(ctx context.Context, api kubernetes.Interface, lease string, onLoss func()) {
@@ -322,10 +337,8 @@ func (w *world) startManager(ctx context.Context, running *sync.WaitGroup) gette
 	api := kubernetes.NewForConfigOrDie(client.Config())
 	running.Go(func() { w.keepWriting(ctx, api) })
 
-	options := hark.ManagerOptions{
-		Logger:   slog.New(logr.ToSlogHandler(logger)),
-		Replicas: must.Get(replicas.New(client, replicas.Options{Namespace: "default", Name: "leader"})),
-	}
+	options := hark.ManagerOptions{Logger: slog.New(logr.ToSlogHandler(logger))}
+	running.Go(func() { w.keepHarksLease(ctx, client, options.Logger) })
 	if w.shape.namespaces > 0 {
 		options.Namespaces = informer.NamedNamespaces(w.namespaces...)
 	}
