@@ -1,6 +1,7 @@
 package informer_test
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -39,6 +40,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 			OnLeave: func(m *corev1.ConfigMap) { got = append(got, "left "+m.Namespace) },
 		}))
 		start(t, f.Run)
+		must.Get(0, set.Set())
 		must.Get(0, f.WaitSync(t.Context()))
 
 		setNamespaces := func(want string, namespaces ...string) {
@@ -88,4 +90,33 @@ func TestNamespaceSet_refusesInvalidNames(t *testing.T) {
 			t.Errorf("Set(%q) = %v, and the set has %q; want an error and no change", name, err, set.Names())
 		}
 	}
+}
+
+func TestRegistration_waitsForANamespaceThatCannotBeListed(t *testing.T) {
+	withFactory(t, func(t *testing.T, server *harktest.Server, client *kube.Client, _ *informer.Factory) {
+		lift := server.Inject(harktest.Fault{Namespace: "default", Code: http.StatusForbidden})
+		f := informer.NewFactory(client, informer.Options{
+			Namespaces: informer.NamedNamespaces("default", "kube-system"),
+			Logger:     slog.New(slog.DiscardHandler),
+		})
+		var namespaces []string
+		registration := must.Get(must.Get(informer.For[corev1.ConfigMap](t.Context(), f)).AddHandler(
+			informer.Handler[corev1.ConfigMap]{
+				OnEvent: func(e informer.Event) { namespaces = append(namespaces, e.Key.Namespace) },
+			}))
+		start(t, f.Run)
+		must.Get(0, f.WaitSync(t.Context()))
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := registration.WaitSync(ctx); err == nil || !strings.Contains(err.Error(), `"default"`) {
+			t.Errorf("WaitSync = %v; want an error that names the namespace", err)
+		}
+
+		lift()
+		must.Get(0, registration.WaitSync(t.Context()))
+		if !slices.Contains(namespaces, "default") {
+			t.Errorf("the handler has had objects of %q; want the namespace that was forbidden too", namespaces)
+		}
+	})
 }

@@ -3,6 +3,7 @@ package watch
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // ErrNotSynced matches every NotYetError in errors.Is.
@@ -20,6 +21,9 @@ type NotYetError struct {
 	// return it, because it is not about the object that was read: a 404 for the
 	// kind must not be mistaken for a missing object.
 	Failure error
+	// Since is when the cause began: the first failure of the list or watch, or else
+	// the first read that the cache could not answer.
+	Since time.Time
 	// Done is closed when the read is worth repeating.
 	Done <-chan struct{}
 }
@@ -34,11 +38,13 @@ const (
 	// its requests have failed for 40 seconds, or after the server has sent
 	// nothing for about 160 seconds. It is also so while failures keep the cache
 	// of a new leader from catching up, and while the cache lists again because
-	// the server was restored from a backup.
+	// the server was restored from a backup. A cache that has skipped an unreadable
+	// object is stale for lists, and for the objects that it lacks.
 	Stale NotYetReason = "stale"
 	// PendingWrite means that this process has made a write whose result the
 	// cache does not have yet, so the read could return the state before that
-	// write.
+	// write. It also means that a reconcile has read the response to a patch, and
+	// the watch has yet to deliver the changes that came before that patch.
 	PendingWrite NotYetReason = "pending write"
 )
 

@@ -259,6 +259,15 @@ func startController[T, P any](w *world, c *hark.Controller[P]) cache {
 		},
 		list: func(q query) ([]string, error) {
 			objects, err := hark.List[T](w.t.Context(), c.Cache(), listOptions(q)...)
+
+			// A divided cache says that a list of all namespaces has only a part.
+			if w.scope.choice == byShard && q.namespace == "" && q.owner == nil && w.resource != "nodes" {
+				if err == nil {
+					w.t.Errorf("List(%+v) of a divided cache returns no error", q)
+				} else if errors.Is(err, hark.ErrOutsideSelection) {
+					err = nil
+				}
+			}
 			return describeAll(objects), err
 		},
 		isSynced: func() bool { return chans.IsClosed(c.Synced()) },

@@ -38,6 +38,8 @@ type Reconcile struct {
 	// pass it as informer.Read.Reader, so that an informer can tell which pending
 	// writes are the reader's own.
 	ID any
+	// Seen is the informer.Read.Seen of its reads.
+	Seen informer.SeenPatches
 	// NotYet is nil unless the cache cannot vouch for Object, which may then be
 	// out of date. It wraps a *watch.NotYetError. A layer returns it instead of
 	// calling the user's code.
@@ -215,7 +217,10 @@ func (r *Reconcile) readObject(ctx context.Context) {
 		// Read the store even after an error. If the object may be out of date,
 		// NotYet tells the layers so. The other errors, such as that of a removed
 		// kind, offer nothing to wait for.
-		r.Object, _ = s.Informer.Store().Get(r.Key.Key)
+		if object, exists := s.Informer.Store().Get(r.Key.Key); exists {
+			r.Object = object
+			s.Informer.NoteRead(&r.Seen, object)
+		}
 	}
 
 	if r.Object == nil {

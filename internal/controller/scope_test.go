@@ -849,3 +849,18 @@ func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T)
 		seen.WantLast(t, "not found")
 	})
 }
+
+// A Role with resourceNames allows only requests that select exactly that name.
+func TestDivideCache_startsIfRBACAllowsOnlyOneName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := forbidding(rigWithConfigMaps(t, "a"), func(r *http.Request) bool {
+			return isForConfigMaps(r) && r.URL.Query().Get("fieldSelector") != "metadata.name=a"
+		})
+		var seen rig.Lines
+		o := notingValues(&seen)
+		o.FieldSelector = "metadata.name=a"
+		rig.Start(t, hark.New(w.ManagerWith(hark.ManagerOptions{Replicas: dividingElector(t, w, 2)}), o))
+		rig.Settle(time.Minute)
+		seen.Want(t, "default")
+	})
+}

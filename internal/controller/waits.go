@@ -138,7 +138,7 @@ func (c *Controller) requeueAfterEvents(
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, write := range missing {
-		if write.IsEvent {
+		if write.Reason == informer.OtherForm {
 			c.addWait(k, write.Done(), o)
 		}
 	}

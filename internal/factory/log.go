@@ -9,6 +9,8 @@ import (
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/loglimit"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/informer/reflector/protocol"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -30,13 +32,21 @@ func (s *Shared) logProblems(ctx context.Context) {
 		case <-s.statusChanged:
 		case <-ctx.Done():
 		case <-slow:
-			// If there is a Reason, the list is not slow but failing, which is for
-			// logWatches to report.
-			if status := s.Informer.Status().Reflector; !status.Synced && status.Reason == nil {
-				s.factory.log.Info("still waiting for the first list",
-					"watch", s.Source.Name(), "phase", status.Phase)
-			}
+			s.logSlowStart()
 		}
+	}
+}
+
+// logSlowStart says what an informer is waiting for, unless it is synced or failing.
+// A failure is for logWatches to report.
+func (s *Shared) logSlowStart() {
+	switch status := s.Informer.Status(); {
+	case status.Reflector.Synced:
+	case status.IsScopeUnset:
+		s.factory.log.Warn(scope.WaitingForSet, "watch", s.Source.Name())
+	case status.Reflector.Reason == nil:
+		s.factory.log.Info("still waiting for the first list",
+			"watch", s.Source.Name(), "phase", status.Reflector.Phase)
 	}
 }
 
@@ -67,6 +77,11 @@ func (s *Shared) logWatches(before map[string]*failureLog) map[string]*failureLo
 			}
 		} else if !isExpectedFailure(w.Status) {
 			log.reportFailure(w.Reason)
+		}
+
+		isKindGone := errors.Is(w.Reason, protocol.ErrKindGone) && !s.id.options.Optional
+		if isKindGone && !s.id.options.AllowStale && s.Informer.Store().Len() > 0 {
+			log.reportLeftovers()
 		}
 
 		// The informer goes on without an optional kind that is missing or
@@ -129,6 +144,17 @@ func (l *failureLog) reportStale(status reflector.Status, allowsStale bool) {
 		message = "cache is stale; its readers get old objects, because AllowStale is set"
 	}
 	l.factory.log.Warn(message, "watch", l.watch, "reason", l.reason, "hint", status.StaleHint())
+}
+
+// reportLeftovers logs once that the server denies a kind of which the cache still
+// has objects.
+func (l *failureLog) reportLeftovers() {
+	if l.hasLoggedStale || !l.admit(l.factory.staleCaches) {
+		return
+	}
+	l.hasLoggedStale = true
+	l.factory.log.Warn("the server lacks a kind whose objects were not seen deleted; "+
+		"their readers wait until it is back", "watch", l.watch, "hint", "install the CRD again")
 }
 
 // reportFailure logs a failure, unless its reason is the same as last time.

@@ -2,6 +2,7 @@ package informer_test
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,7 +33,7 @@ type sharing struct {
 	scope   *scope.NamespaceSet
 }
 
-func startSharing(t *testing.T) *sharing {
+func startSharing(t *testing.T, interceptors ...flaky.Interceptor) *sharing {
 	s := &sharing{
 		t:      t,
 		server: harktest.StartWith(t, harktest.Options{InMemory: true}),
@@ -46,6 +47,9 @@ func startSharing(t *testing.T) *sharing {
 	config := s.server.Config()
 	s.network = flaky.New(flaky.Options{})
 	config.Wrap(s.network.Wrap)
+	for _, intercept := range interceptors {
+		config.Wrap(flaky.Intercept(intercept))
+	}
 	client := rig.Connect(t, config)
 	kind, err := kube.KindOf[corev1.ConfigMap](t.Context(), client)
 	rig.Must(t, err)
@@ -132,6 +136,28 @@ func TestScope_showsNoDeletedItemOfANamespaceThatReturnsToALateWatch(t *testing.
 		}
 		if s.has(k) {
 			t.Errorf("%s is back with its namespace", k)
+		}
+	})
+}
+
+func TestScope_takesNoPageForTheWholeListOfAJoiningNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSharing(t, func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if query := r.URL.Query(); query.Get("resourceVersionMatch") == "Exact" {
+				query.Set("limit", "1")
+				r = r.Clone(r.Context())
+				r.URL.RawQuery = query.Encode()
+			}
+			return next.RoundTrip(r)
+		})
+		k := watch.Key{Namespace: s.names[0], Name: "second"}
+		rig.Must(t, s.server.Put(configMap(k)))
+		s.setScope(s.names[1:])
+		s.setScope(s.names)
+		time.Sleep(time.Minute)
+
+		if !s.has(k) {
+			t.Errorf("the store lacks %s, which was on the second page", k)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/scope/placement"
 	"github.com/gocampus/hark/watch"
@@ -50,19 +51,20 @@ func (i *Informer) Unlisted() map[string]*watcherr.Error {
 	names, _ := s.wantedParts()
 	for _, name := range names {
 		if !s.machine.Part(name).State.IsReadable() {
-			unlisted[name] = s.failureOf(name)
+			unlisted[name] = s.statusOf(name).Reason
 		}
 	}
 	return unlisted
 }
 
-// failureOf returns why the watch of a part fails, or nil. The caller holds mu.
-func (s *partSet) failureOf(name string) *watcherr.Error {
+// statusOf returns the status of the watch of a part, which is zero if it has none.
+// The caller holds mu.
+func (s *partSet) statusOf(name string) reflector.Status {
 	p := s.machine.Part(name)
 	if p.State == placement.Absent {
-		return nil
+		return reflector.Status{}
 	}
-	return s.watchers[p.Watch].reflector.Status().Reason
+	return s.watchers[p.Watch].reflector.Status()
 }
 
 // Serial lets a controller notice that a part has left the scope and returned.

@@ -22,6 +22,8 @@ type Status struct {
 	// team=web". It is "" if the informer watches all namespaces, or a single
 	// named one.
 	Scope string
+	// IsScopeUnset is the result of scope.Scope.IsUnset.
+	IsScopeUnset bool
 	// Watches has the state of each watch, sorted by namespace.
 	Watches []WatchStatus
 	// Handlers has the state of each handler, in the order of registration.
@@ -70,7 +72,7 @@ func (i *Informer) Status() Status {
 	handlers := slices.Clone(i.handlers)
 	i.mu.Unlock()
 
-	s := Status{Scope: i.Scope().String()}
+	s := Status{Scope: i.Scope().String(), IsScopeUnset: i.Scope().IsUnset()}
 	s.Reflector, s.Watches = i.parts.status()
 	for _, w := range i.parts.allWatchers() {
 		stored := w.store.Stats()

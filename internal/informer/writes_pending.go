@@ -50,9 +50,8 @@ type PendingWrite struct {
 	// called, because an answer from the server is more reliable.
 	IsAmbiguous bool
 
-	// IsEvent says that the process knows of the write from an event of another
-	// informer, and not from a response.
-	IsEvent bool
+	// Reason says how the process knows of the write.
+	Reason PendingReason
 
 	// AddPendingWrite sets these fields.
 	watcher *watcher  // is expected to deliver the result
@@ -70,6 +69,23 @@ type PendingWrite struct {
 	// be called many times, and returns the time of its first call.
 	ask func() time.Time
 }
+
+// PendingReason says how the process knows of a PendingWrite.
+type PendingReason uint8
+
+const (
+	// OwnWrite is a request of this process.
+	OwnWrite PendingReason = iota
+	// OtherForm is an event of another informer, which has the same object in
+	// another form.
+	OtherForm
+	// PossibleMove is a removal from another informer with other selectors, after
+	// which the object may match those of this one. The watch has an event only if
+	// it does, so readers ask the server at once.
+	PossibleMove
+	// SeenPatch is a patch whose response a reconcile has read: see writes_patch.go.
+	SeenPatch
+)
 
 // WaitLimit is how long readers should wait for a write that neither the watch
 // nor the server confirms. A working watch is trusted to be no later than that.
@@ -130,11 +146,28 @@ func (i *Informer) Lacks(write *PendingWrite) bool {
 // bindTo records which watcher and which list will deliver the result. The
 // watcher is nil if the informer does not watch the namespace.
 func (p *PendingWrite) bindTo(i *Informer) {
-	p.watcher = nil
-	if watchers := i.parts.watchersFor(p.Key.Namespace); len(watchers) > 0 {
-		p.watcher = watchers[0]
+	p.watcher = i.deliveringWatcher(p.Key.Namespace)
+	if p.watcher != nil {
 		p.nextList = p.watcher.listsBegun.Load() + 1
 	}
+}
+
+// deliveringWatcher returns the watcher that will deliver the writes to a
+// namespace, or nil.
+func (i *Informer) deliveringWatcher(namespace string) *watcher {
+	if watchers := i.parts.watchersFor(namespace); len(watchers) > 0 {
+		return watchers[0]
+	}
+	return nil
+}
+
+// VersionOf returns the version up to which the Store has every change of a
+// namespace. It is zero if no watch covers that.
+func (i *Informer) VersionOf(namespace string) wire.Version {
+	if w := i.deliveringWatcher(namespace); w != nil {
+		return wire.ParseVersion(w.store.Version())
+	}
+	return wire.Version{}
 }
 
 // replaceWritesByRelist ends all pending writes of the watcher, and lists
@@ -186,6 +219,8 @@ func (p *PendingWrite) canSettle() bool {
 	case w.isRetired.Load(), chans.IsClosed(w.informer.ended):
 		// This watcher will never deliver the result.
 		return true
+	case p.Reason == SeenPatch:
+		return !w.owesPatch(p.Key, p.Version)
 	case p.Version == 0 && p.IsShownBy == nil:
 		// Nothing in the store can prove that the result has arrived.
 		return false
@@ -216,13 +251,13 @@ func (p *PendingWrite) hasEnded() bool { return chans.IsClosed(p.done) || p.canS
 // caller asks the server. It returns early when the write is settled, when ctx
 // ends, or when a reader wants the server's answer.
 //
-// It also returns early when the watch fails, except for a write with IsEvent.
-// There are too many of those to send a request for each.
+// It also returns early when the watch fails, but only for an OwnWrite. There
+// are too many events to send a request for each.
 func (p *PendingWrite) AwaitWatch(ctx context.Context, limit time.Duration) {
 	timeout := time.After(limit)
 	for {
 		changed := p.watcher.informer.nextChange()
-		if !p.IsEvent && p.IsWatchFailing() {
+		if p.Reason == OwnWrite && p.IsWatchFailing() {
 			return
 		}
 

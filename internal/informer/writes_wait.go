@@ -45,7 +45,7 @@ func (i *Informer) awaitPendingWrites(ctx context.Context, r Read) *PendingWrite
 	// by adding new ones. Wait for the newest first, because its deadline is the
 	// last. The other order would let a late watch end the writes one by one, and
 	// each might extend the wait.
-	var awaited []*PendingWrite
+	awaited := i.awaitedPatches(r)
 	for _, p := range slices.Backward(i.pendingWrites()) {
 		if p.concerns(r) && !p.watcher.isAllowedToBeStale() {
 			awaited = append(awaited, p)
@@ -93,6 +93,8 @@ func awaitInRepetition(
 func (p *PendingWrite) concerns(r Read) bool {
 	bothHaveNamespaces := p.Key.Namespace != "" && r.Key.Namespace != ""
 	switch {
+	case p.Reason == SeenPatch:
+		return false // see awaitedPatches
 	case bothHaveNamespaces && p.Key.Namespace != r.Key.Namespace:
 		return false
 	case p.Key.Name != "" && r.Key.Name != "":
@@ -100,8 +102,9 @@ func (p *PendingWrite) concerns(r Read) bool {
 	}
 
 	// The read or the write is of many objects. A reconcile then waits only for its
-	// own writes, or one pending write would hold up every key that lists.
-	return r.Reader == nil || r.Reader == p.Writer
+	// own writes, or one pending write would hold up every key that lists. But no list
+	// may lack an object that has moved.
+	return r.Reader == nil || r.Reader == p.Writer || p.Reason == PossibleMove
 }
 
 // await blocks a read for the write, within the limits that r sets. It returns
@@ -109,6 +112,11 @@ func (p *PendingWrite) concerns(r Read) bool {
 func (p *PendingWrite) await(ctx context.Context, r Read) bool {
 	if p.hasEnded() {
 		return true
+	}
+
+	// The time for the answer counts from the question, however old the write is.
+	if p.Reason == PossibleMove {
+		return p.block(ctx, p.ask().Add(r.Timeout), p.delayed)
 	}
 
 	// A blocked reconcile occupies a worker that other keys need. So it stops
@@ -128,7 +136,8 @@ func (p *PendingWrite) await(ctx context.Context, r Read) bool {
 // awaitAgain is await for a read under WithRepetition. It asks the server
 // first, and only then waits for the watch.
 func (p *PendingWrite) awaitAgain(ctx context.Context) bool {
-	if p.hasEnded() || p.askServer(ctx) {
+	canAsk := p.Reason != SeenPatch
+	if p.hasEnded() || (canAsk && p.askServer(ctx)) {
 		return true
 	}
 
@@ -183,7 +192,8 @@ func (p *PendingWrite) oldestOfSameWatch() *PendingWrite {
 	}
 
 	for _, other := range p.watcher.informer.pendingWrites() {
-		if other.watcher == p.watcher && other.Version != 0 {
+		isOwed := other.Version != 0 && other.Reason != PossibleMove
+		if other.watcher == p.watcher && isOwed {
 			return other
 		}
 	}

@@ -21,6 +21,7 @@ import (
 type NamespaceSet struct {
 	description string // for Scope.String, such as "namespaces with team=web"
 	isFixed     bool
+	isOfProgram bool // it comes from ProgramNamespaces
 
 	// listeners is told of each change while mu is still held, so that whoever
 	// sees the new names also finds the change in its Changes. That is safe,
@@ -48,6 +49,29 @@ func NamedNamespaces(names []string) *NamespaceSet {
 // MarkKnown is called. The description completes the phrase "namespaces …".
 func NewNamespaceSet(description string) *NamespaceSet {
 	return &NamespaceSet{description: "namespaces " + description, names: map[string]bool{}}
+}
+
+// ProgramNamespaces returns a set that the user's program fills by Set.
+func ProgramNamespaces() *NamespaceSet {
+	s := NewNamespaceSet("set by the program")
+	s.isOfProgram = true
+	return s
+}
+
+// WaitingForSet tells the user what to do while Scope.IsUnset is true.
+const WaitingForSet = "waiting for the first call of NamespaceSet.Set: " +
+	"call Set() before Run, without arguments if there are no namespaces yet"
+
+// IsUnset reports whether the scope waits for the user's program to name its
+// namespaces for the first time.
+func (s Scope) IsUnset() bool {
+	set := s.Namespaces
+	if set == nil || !set.isOfProgram {
+		return false
+	}
+	set.mu.RLock()
+	defer set.mu.RUnlock()
+	return !set.isKnown
 }
 
 // IsFixed reports whether the set comes from NamedNamespaces. RBAC may allow

@@ -10,6 +10,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -215,6 +216,9 @@ func WaitingFor(informers []Informer) string {
 	for _, i := range informers {
 		if i.Reflector.Synced {
 			continue
+		}
+		if i.IsScopeUnset {
+			return scope.WaitingForSet
 		}
 		waiting = "waiting for the first list of " + i.Name
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -269,6 +270,15 @@ func TestPendingWrite_coversAWriteWithALostResponse(t *testing.T) {
 			return &http.Response{
 				StatusCode: http.StatusGatewayTimeout,
 				Body:       http.NoBody,
+				Request:    r.Request,
+			}, nil
+		},
+		"an error of etcd": func(r *http.Response) (*http.Response, error) {
+			const status = `{"kind":"Status","status":"Failure","message":"etcdserver: request timed out","code":500}`
+			return &http.Response{
+				StatusCode: http.StatusInternalServerError,
+				Header:     http.Header{"Content-Type": {"application/json"}},
+				Body:       io.NopCloser(strings.NewReader(status)),
 				Request:    r.Request,
 			}, nil
 		},

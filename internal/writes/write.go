@@ -236,6 +236,9 @@ func (w *Write) readObject(object *wire.Object) {
 	w.Effect = w.effectOf(object)
 	if w.Effect == Stored {
 		w.Object = object
+		if w.Method == http.MethodPatch {
+			object.MarkPatchResponse()
+		}
 	}
 }
 
@@ -294,11 +297,16 @@ func IsBeingRemoved(object *wire.Object) bool {
 }
 
 // noteEarlierState completes the write from the state that a cache had before
-// the request. It may raise the Version of a removed object, or set IsNoOp.
-// before may be nil.
+// the request. It may raise the Version of a removed object, set IsNoOp, or mark
+// the Object as the response to a patch. before may be nil.
 func (w *Write) noteEarlierState(before *wire.Object) {
 	if before == nil {
 		return
+	}
+
+	// The result still contains what an undelivered patch has shown.
+	if w.Object != nil && before.IsPatchResponse() {
+		w.Object.MarkPatchResponse()
 	}
 
 	version := before.Version().Number()

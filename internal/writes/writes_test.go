@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
@@ -56,4 +57,29 @@ func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
 			Create(t.Context(), event, metav1.CreateOptions{})))
 		rig.Must(t, rig.ErrorOf(hark.Get[corev1.Event](t.Context(), c.Cache(), rig.KeyA)))
 	})
+}
+
+// The server takes the options of a deletion from its URL only if it has no body.
+func TestOwnWrites_includeADeletionWhoseDryRunTheServerIgnores(t *testing.T) {
+	for body, isDeleted := range map[string]bool{"": false, "{}": true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := rig.New(t)
+			rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
+			c := hark.New(w.Manager(), rig.Idle)
+			rig.Start(t, c)
+			rig.Settle(time.Second)
+
+			w.Inject(harktest.Fault{Resource: "configmaps", EventDelay: time.Minute})
+			request := w.Clientset().CoreV1().RESTClient().Delete().
+				Namespace("default").Resource("configmaps").Name("a").Param("dryRun", "All")
+			if body != "" {
+				request.SetHeader("Content-Type", "application/json").Body([]byte(body))
+			}
+			rig.Must(t, request.Do(t.Context()).Error())
+
+			_, err := hark.Get[corev1.ConfigMap](t.Context(), c.Cache(), rig.KeyA)
+			rig.WantEqual(t, apierrors.IsNotFound(w.Get(t.Context(), rig.ConfigMap("a"))), isDeleted)
+			rig.WantEqual(t, apierrors.IsNotFound(err), isDeleted)
+		})
+	}
 }

@@ -66,7 +66,11 @@ type combination struct {
 	Failures      bool          // reconciles fail, panic, park their keys and return RequeueAfter
 	StopsSilently bool          // a cancelled reconcile or cleanup returns nil, with its work undone
 	MaxTries      int
-	DrainTimeout  time.Duration
+
+	// SwallowsRefusals makes cleanups, mappings and the reconciles of deleted objects
+	// return nil after ErrNotSynced.
+	SwallowsRefusals bool
+	DrainTimeout     time.Duration
 
 	Debounce   time.Duration
 	RetryLimit float64 // a second; 0 means none
@@ -192,6 +196,7 @@ func (c *combination) drawVariants(r random) {
 	c.AnyOwner = c.Owns && !c.Views && r.oneIn(2)
 	c.EveryReplica = c.Shared && !c.DivideCache && r.oneIn(2)
 	c.StopsSilently = r.oneIn(3)
+	c.SwallowsRefusals = r.oneIn(2)
 }
 
 func (c *combination) isScoped() bool { return c.Scope != "" || c.DivideCache }

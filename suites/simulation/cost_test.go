@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -53,9 +54,7 @@ func (h *history) checkCosts() {
 		// Any change can concern the key, because a full buffer or a failed mapping
 		// requeues all keys.
 		limit := h.serial + h.enqueues + 2*starts
-		if h.Resync > 0 {
-			limit += int(h.now() / h.Resync)
-		}
+		limit += int(h.now() / cmp.Or(h.Resync, defaultResync))
 		for _, r := range all {
 			if !r.handled() && r.outcome != waiting {
 				limit++
@@ -76,7 +75,8 @@ func (h *history) checkCosts() {
 		}
 	}
 
-	retries := h.faultSeconds() // of one request
+	// These are for one request. The server ends each watch after five minutes or more.
+	retries := h.faultSeconds() + h.Replicas*int(h.now()/(5*time.Minute))
 	watches := (len(h.kinds()) + 2) * (len(namespaces) + h.Fillers)
 
 	// Without streaming lists a watch begins with three requests, and a term adds two. The

@@ -26,6 +26,8 @@
 //   - In a third of the seeds, a cancelled reconcile or cleanup returns nil
 //     before its work is done. That work is repeated, and no finalizer is
 //     removed for it.
+//   - In half of the seeds, a cleanup, a mapping or the reconcile of a deleted
+//     object swallows a refused read. That work is repeated too.
 //   - No key is reconciled twice at once, also beside a stuck reconcile of a
 //     process that has stopped.
 //   - Waiting for the cache does not count as a failure, and a reconcile
@@ -55,7 +57,8 @@
 //   - No reconcile begins in a namespace that has left two seconds ago, unless
 //     a fault delays that event.
 //   - At rest, a process has exactly the objects of its namespaces and shards,
-//     and no watch for others. Reads of others are errors.
+//     and no watch for others. Reads of others are errors, and a list of all
+//     namespaces says that a divided cache has only a part.
 //   - A forbidden namespace does not stop the work in the others.
 //   - With a finalizer, each object that keeps it gets its cleanup, whatever
 //     happens. None stays terminating, and the finalizers of others stay
@@ -88,6 +91,8 @@
 //   - A write causes no list of a kind, and ends no watch. Only a lost response
 //     costs a small list, which is repeated after Retry-After. Other keys do
 //     not wait for that.
+//   - A list with the response to a patch has all earlier changes of its kind.
+//   - A key is reconciled every ten hours by default.
 //   - A stale cache refuses reads, unless AllowStale is set.
 //   - A key runs as soon as its wait ends.
 //   - A reconcile that finishes on controller-runtime also finishes here, while

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
@@ -21,7 +22,7 @@ var (
 		(*probe).requeue, (*probe).loop, (*probe).flap,
 		(*probe).failAndWrite, (*probe).loseResponse, (*probe).failWatch,
 	}
-	childProbes = []func(*probe){(*probe).stepByChild, (*probe).loseResponseOfChild}
+	childProbes = []func(*probe){(*probe).stepByChild, (*probe).loseResponseOfChild, (*probe).overtake}
 )
 
 // paceRest is how long a key pauses after combination.PaceBurst reconciles that
@@ -106,6 +107,11 @@ func (s *scenario) probe() {
 	}
 	s.measure(pick(s.random, probes...))
 	s.probeLiveness()
+
+	// Renewing Leases for ten hours would take too long.
+	if s.Shards == 0 && s.random.oneIn(8) {
+		s.measure((*probe).resync)
+	}
 }
 
 // measure relates some objects to the probed key, waits for rest, and runs a probe.
@@ -408,4 +414,43 @@ func (p *probe) loseResponseOfChild() {
 	time.Sleep(flaky.RetryAfter)
 	p.expectPromptChange(bystander, "pending write holds up another key")
 	time.Sleep(4 * flaky.RetryAfter)
+}
+
+// overtake demands that a list with the response to a patch has the earlier changes
+// of other writers too, although the watch is late.
+func (p *probe) overtake() {
+	const delay = time.Second
+	p.smallRequests = 0
+	p.recordFault(watchFault, delay, "the watches of %s are late", children)
+	lift := p.server.Inject(harktest.Fault{Resource: children, EventDelay: delay})
+	defer lift()
+
+	sibling := id{children, probed.namespace, "sibling"}
+	p.edit(sibling, func(o *state) {
+		flip(o)
+		o.excluded = false
+		o.target = probed.name
+	})
+	calls := p.play(script{runs: 1, outcome: succeeded, write: mergePatch, writesChild: true})
+	time.Sleep(delay)
+
+	p.locked(func() {
+		earlier := p.newest(sibling)
+		for _, call := range calls {
+			if call.outcome == succeeded && !slices.Contains(call.related, earlier) {
+				p.violations.add("patch overtakes an earlier change", "%v lacks %v", call, earlier)
+			}
+		}
+	})
+}
+
+// defaultResync is how often each key is reconciled if Options.Resync is 0.
+const defaultResync = 10 * time.Hour
+
+// resync demands a reconcile without any change.
+func (p *probe) resync() {
+	p.smallRequests = -1
+	since := p.now()
+	time.Sleep(defaultResync + 10*time.Minute)
+	p.expectReconcile(probed, since, "no resync")
 }

@@ -197,7 +197,8 @@ func (s *Selection) Selects(object *wire.Object) (selected, certain bool) {
 
 // scalarField returns the value of a field such as "spec.nodeName" as text. A
 // map or list counts as not found, because the server selects by some part of
-// it, as for the source of an Event.
+// it, as for the source of an Event. So does null, which the server treats like a
+// missing field.
 func scalarField(object map[string]any, field string) (text string, found bool) {
 	value, found, _ := unstructured.NestedFieldNoCopy(object, strings.Split(field, ".")...)
 	if !found {
@@ -205,7 +206,7 @@ func scalarField(object map[string]any, field string) (text string, found bool) 
 	}
 
 	switch value.(type) {
-	case map[string]any, []any:
+	case map[string]any, []any, nil:
 		return "", false
 	}
 	return fmt.Sprint(value), true

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 
 	"github.com/gocampus/hark/harktest"
@@ -459,6 +460,25 @@ func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 			if diff := cmp.Diff(got.Object, want.Object); diff != "" {
 				t.Errorf("%s in %s: Decode (-got +want):\n%s", kind, encoding, diff)
 			}
+		}
+	}
+}
+
+// The server selects by "" for a field that is null.
+func TestSelects_leavesANullFieldToTheServer(t *testing.T) {
+	_, client := apiOf(t, harktest.Options{})
+	kind := kube.Kind{
+		GVK: schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"},
+		GVR: schema.GroupVersionResource{Group: "example.com", Version: "v1", Resource: "widgets"},
+	}
+	object, err := wire.NewObject(wire.JSON, []byte(`{"metadata":{"name":"a"},"spec":{"color":null}}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, selector := range []string{"spec.color=", "spec.color!="} {
+		if _, isCertain := New(client, kind, Options{FieldSelector: selector}).Selects(object); isCertain {
+			t.Errorf("%s: the answer is certain", selector)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/gocampus/hark/internal/client/connection"
@@ -136,6 +137,12 @@ func (s *Source) InNamespace(namespace string) protocol.Source {
 // the moment watches it, to notice missing permissions all the same. It
 // implements informer.DivisibleSource.
 func (s *Source) Empty() protocol.Source {
+	// RBAC may allow only the name that is selected already, and that has few objects.
+	if selector, err := fields.ParseSelector(s.options.FieldSelector); err == nil {
+		if _, isNamed := selector.RequiresExactMatch(nameField); isNamed {
+			return s.withOptions(s.options)
+		}
+	}
 	o := Narrow(s.options, watch.Key{Name: "hark-checks-its-rights"}, "")
 
 	// Narrow assumes that the kind is known, but here it may still be missing.

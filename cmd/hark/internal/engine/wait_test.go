@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,7 +16,11 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -283,4 +288,41 @@ func TestRelated_fanOutDoesNotDelayANewObject(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A server that is starting, or whose APIService is being reinstalled, denies a kind
+// whose objects it keeps.
+func TestRelated_givesNoEmptyListWhileTheServerDeniesTheKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := newRelating(t, settings{Relations: []Relation{Namespace}})
+		f.do(f.server.Create(t.Context(), &corev1.Secret{ObjectMeta: selectedMap("s").ObjectMeta}))
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+
+		var isDenied atomic.Bool
+		config := f.server.Config()
+		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if isDenied.Load() {
+				r = r.Clone(r.Context())
+				r.URL.Path = strings.Replace(r.URL.Path, "/api/v1", "/api/v9", 1)
+			}
+			return next.RoundTrip(r)
+		}))
+		source := listwatch.New(rig.Connect(t, config), kind("", "Secret", "secrets"), listwatch.Options{})
+		i := informer.New(source, informer.Options{})
+		f.do(f.engine.AddRelated(Namespace, source, i))
+		go i.Run(t.Context())
+		f.addSource()
+		time.Sleep(time.Minute)
+
+		isDenied.Store(true)
+		f.change("a", func(m *corev1.ConfigMap) { m.Labels["other"] = "" })
+		time.Sleep(time.Minute)
+		isDenied.Store(false)
+		time.Sleep(2 * time.Minute)
+
+		runs := f.requests()
+		if len(runs) != 2 || len(runs[1].Related["namespace"]) != 1 {
+			t.Errorf("%d runs; want a second one, with the Secret", len(runs))
+		}
+	})
 }

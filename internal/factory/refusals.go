@@ -1,0 +1,57 @@
+package factory
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/gocampus/hark/internal/client/watcherr"
+	"github.com/gocampus/hark/watch"
+)
+
+// Refusals notes the reads of one call of the user's code that a cache could not
+// answer, because that code may ignore their errors. The zero value is empty. It is
+// safe for concurrent use.
+type Refusals struct {
+	mu     sync.Mutex
+	newest *watch.NotYetError // the one whose cause began last
+}
+
+type refusalsKey struct{}
+
+// WithRefusals returns a context whose reads are noted in r.
+func WithRefusals(ctx context.Context, r *Refusals) context.Context {
+	return context.WithValue(ctx, refusalsKey{}, r)
+}
+
+// RefusalsOf returns the argument of WithRefusals, or nil.
+func RefusalsOf(ctx context.Context) *Refusals {
+	r, _ := ctx.Value(refusalsKey{}).(*Refusals)
+	return r
+}
+
+// Note records the error of a read if it is a "not yet". It does nothing if r is
+// nil. An optional kind may stay forbidden for ever, so that is ignored too.
+func (r *Refusals) Note(err error, isOptional bool) {
+	notYet, isRefused := errors.AsType[*watch.NotYetError](err)
+	if r == nil || !isRefused {
+		return
+	}
+	failure, _ := errors.AsType[*watcherr.Error](notYet.Failure)
+	if isOptional && failure != nil && failure.Type == watcherr.Forbidden {
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.newest == nil || notYet.Since.After(r.newest.Since) {
+		r.newest = notYet
+	}
+}
+
+// Newest returns the refusal whose cause began last, or nil.
+func (r *Refusals) Newest() *watch.NotYetError {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.newest
+}

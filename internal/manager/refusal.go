@@ -1,0 +1,90 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/watch"
+)
+
+// The user's code may ignore the error of a read that the cache has refused, and
+// report success. A key that has an object is reconciled again when the cache can
+// answer. But a Cleanup, the reconcile of a deleted object, or a mapping would be
+// over for good, so these are repeated as if they had returned the error.
+
+// maxIgnoredRefusal is the age of a fault from which an ignored refusal is accepted.
+// A program may fall back on purpose, for example to a live read in a namespace that
+// it may not watch, and its deletions must not hang for ever.
+const maxIgnoredRefusal = 5 * time.Minute
+
+// ignoredRefusals is what a controller remembers of them. The zero value is ready.
+type ignoredRefusals struct {
+	log rate.Sometimes
+
+	mu sync.Mutex
+	// expired is closed at deadline. The keys that one fault holds up share it.
+	expired  chan struct{}
+	deadline time.Time
+}
+
+// after returns a channel that is closed at a deadline.
+func (r *ignoredRefusals) after(deadline time.Time) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !deadline.Equal(r.deadline) {
+		expired := make(chan struct{})
+		time.AfterFunc(time.Until(deadline), func() { close(expired) })
+		r.expired = expired
+		r.deadline = deadline
+	}
+	return r.expired
+}
+
+// noteRead must be called with the error of each read. If the cache cannot answer
+// yet, the work is repeated once it can.
+func (c *Cache) noteRead(ctx context.Context, watched *watchedKind, err error) {
+	if err == nil {
+		return
+	}
+	c.reconcile.NoteRead(err)
+
+	// A callback may read through Controller.Cache instead of its own.
+	cmp.Or(c.refusals, factory.RefusalsOf(ctx)).Note(err, watched.isOptional())
+}
+
+// checkIgnoredRefusal is called for a callback that has succeeded, and that nothing
+// else would repeat. It returns an error if one of its reads was refused.
+func (c *Cache) checkIgnoredRefusal(key watch.Key) error {
+	refusal := c.refusals.Newest()
+	if refusal == nil {
+		return nil
+	}
+
+	deadline := refusal.Since.Add(maxIgnoredRefusal)
+	if time.Now().Before(deadline) {
+		// The cache may never answer, so a reconcile also runs again at the deadline.
+		// A mapping is retried with a backoff anyway.
+		if c.reconcile != nil {
+			c.reconcile.NoteRead(&watch.NotYetError{Done: c.ignored.after(deadline)})
+		}
+		return fmt.Errorf("hark: the error of a read was ignored: %w", refusal)
+	}
+
+	warn := func() {
+		c.logger.Load().named.Warn("work has ignored the error of a read, and counts as done, "+
+			"because the cache has not answered for five minutes",
+			"key", key, "reason", refusal, "hint", "return the error, unless your code has a fallback")
+	}
+	if c.reconcile != nil {
+		warn()
+	} else {
+		c.ignored.log.Do(warn) // a mapping runs for each event
+	}
+	return nil
+}
