@@ -37,8 +37,8 @@ func (g *grant) valid() bool {
 	return g.lease.Valid() && g.ctx.Err() == nil
 }
 
-// beginWork is like valid, and also tells the Elector that this process works. From
-// then on, the loss of its last Lease ends it.
+// beginWork tells the Elector that this process works, so that the loss of its last
+// Lease ends it. It returns false if the grant has ended, or is being handed over.
 func (g *grant) beginWork() bool {
 	return g.ctx.Err() == nil && (g.lease == nil || g.lease.BeginWork())
 }

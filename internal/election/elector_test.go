@@ -161,7 +161,8 @@ func (f *fleet) lead(ctx context.Context, term *membership.Term, r *replica, las
 
 // work runs all keys of the shard again and again, until the term ends.
 func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
-	for term.BeginWork() {
+	term.BeginWork() // if it is refused, the loop ends at once
+	for term.Valid() {
 		select {
 		case <-term.Ending():
 			return

@@ -142,6 +142,29 @@ func TestRun_goesOnIfTheProcessHasNotWorked(t *testing.T) {
 	})
 }
 
+// A process that has not worked hands its Lease over and goes on. If it could still
+// begin to work, it would later lead again with what it remembers from that work.
+func TestBeginWork_isRefusedOnceAHandOverHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t)
+		a := f.add("a", errNoCache)
+		began := make(chan bool, 1)
+		a.Join(func(_ context.Context, term *membership.Term) {
+			<-term.Ending()
+			began <- term.BeginWork()
+		}).SetReady(nil)
+		time.Sleep(10 * time.Second)
+
+		b := f.add("b", nil)
+		if <-began {
+			t.Error("work begins during the hand-over")
+		}
+		time.Sleep(5 * time.Second)
+		f.wantShare(b, 1)
+		f.wantRunning(a)
+	})
+}
+
 func TestRun_goesOnWhileItHasAnotherShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
