@@ -134,7 +134,7 @@ func (r *reporter) printResult(run *controller.Reconcile) {
 		return
 	case run.MayRunElsewhere():
 		// The run was interrupted because another replica may take over its key.
-		outcome = text.RunSuspended
+		outcome = text.RunMayMove
 	case run.Outcome == workqueue.Retried && errors.Is(run.Err, hook.ErrAgain):
 		outcome = text.RunAskedForRetry
 	}
@@ -147,7 +147,7 @@ func (r *reporter) printResult(run *controller.Reconcile) {
 	switch {
 	case outcome == text.RunParked && r.recordIfNew("parked"):
 		r.env.Warn(line, text.TryUnpark)
-	case outcome == text.RunSuspended && r.recordIfNew("suspended"):
+	case outcome == text.RunMayMove && r.recordIfNew("may move"):
 		r.env.Warn(line, text.TryIdempotent)
 	default:
 		r.env.Log(text.Printable(cmdutil.OneLine(line)))
