@@ -81,6 +81,9 @@ var (
 	TryPluginLogin = message(
 		"log in again: the credential plugin {plugin} has supplied no credentials",
 		"重新登录：凭据插件 {plugin} 没能取得凭据")
+	TryPluginPolicy = message(
+		"if you trust the credential plugin {plugin}, allow it in {file} and restart hark; if it is allowed, log in again",
+		"如果信任凭据插件 {plugin}，请在 {file} 中允许它，再重启 hark；如果已经允许，请重新登录")
 	TryInstallPlugin = message(
 		"install the credential plugin {plugin}, or correct its command in the kubeconfig",
 		"安装凭据插件 {plugin}，或者改正 kubeconfig 里该插件的 command")
@@ -98,3 +101,16 @@ var ConfigPlaces = []Message{
 	message("default file ", "默认文件 "),
 	message("in-cluster service account (not in a pod)", "集群内的 service account（不在 Pod 中）"),
 }
+
+// Problems of the user's kuberc, which says which credential plugins may run.
+var (
+	BadKuberc = message(
+		"cannot tell whether {file} allows the credential plugin: {reason}",
+		"无法确定 {file} 是否允许运行凭据插件：{reason}")
+	TryFixKuberc = message(
+		"correct the file, or set KUBERC=off to allow any plugin",
+		"修正该文件；或设置 KUBERC=off，允许任何插件")
+	KubercFieldIgnored = message(
+		"warning: ignored a part of {file}: {reason}",
+		"警告：已忽略 {file} 的部分内容：{reason}")
+)

@@ -67,6 +67,11 @@ var (
 		"kubectl get namespaces{flags}；或加 --wait 一直等到它出现")
 )
 
+// BadNamespace is the usage error for a name that no namespace can have.
+var BadNamespace = message(
+	"invalid namespace {name}: a name has at most 63 lowercase letters, digits and dashes, and no dash at either end",
+	"命名空间 {name} 不合法：名字最多 63 个字符，只能包含小写字母、数字和 -，且不能以 - 开头或结尾")
+
 // Usage errors of --namespace-selector, from package selection. ":n=" is the
 // suffix with which an argument names its own namespaces, as in pods:n=shop.
 var (

@@ -12,7 +12,7 @@ var (
 
 	ManifestLong = message(`Print the manifest of a Deployment that runs "hark run TYPE -- CMD" in the cluster. It
 includes a service account with the permissions that hark needs for these types, Leases
-for the leader election, and a disruption budget.
+for the leader election, and from Kubernetes 1.27 on a disruption budget.
 
 The image must have hark in its PATH, and CMD unless --script ships it.
 The root file system is read-only, so CMD must write its files to /tmp.
@@ -22,7 +22,8 @@ The namespace is that of --namespace or the context. hark asks the cluster for t
 Name the permissions that CMD itself needs with --allow. Give it a credential with
 --from or --mount: the manifest names the Secret, and never contains its values.`,
 		`输出一个 Deployment 的清单，它在集群中运行 "hark run TYPE -- CMD"。清单还包括：
-service account 和 hark 处理这些类型所需的权限、选主用的 Lease、PodDisruptionBudget。
+service account 和 hark 处理这些类型所需的权限、选主用的 Lease，以及
+PodDisruptionBudget（Kubernetes 1.27 及以上）。
 
 镜像的 PATH 中必须有 hark。CMD 可以放在镜像里，也可以用 --script 随清单发布。
 根文件系统是只读的，CMD 要写文件请用 /tmp。
@@ -46,18 +47,21 @@ service account 和 hark 处理这些类型所需的权限、选主用的 Lease�
 )
 
 // Notes that are printed as a comment at the top of the manifest: what it
-// permits, and how to reach its pods. ManifestClusterBinding is added only for
-// --namespace-selector, because RBAC cannot select namespaces by label.
+// permits, and how to reach its pods. The two about bindings are only for
+// --namespace-selector.
 var (
 	ManifestPermissions = message(
 		"The roles grant the permissions that hark needs, and those of --allow for the program.",
 		"这些角色包含 hark 需要的权限，以及 --allow 授予程序的权限。")
 
-	ManifestClusterBinding = message(`The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.
-To limit them, leave it out, and bind the role in each selected namespace:
+	ManifestClusterBinding = message(
+		"The ClusterRoleBinding {role} grants its permissions in ALL namespaces, not only in the selected ones.",
+		"ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。")
+	ManifestRoleBindings = message(`The permissions apply in the {number} {number:namespace that matches|namespaces that match} --namespace-selector now.
+For a namespace that matches later, generate and apply the manifest again, or run:
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE{flags}`,
-		`ClusterRoleBinding {role} 把所选命名空间需要的权限授予了所有命名空间。
-如需收紧，请去掉它，改为在每个所选的命名空间中绑定该角色：
+		`权限只授予了当前匹配 --namespace-selector 的 {number} 个命名空间。
+以后有新的命名空间匹配时，请重新生成并 apply 清单，或者运行：
   kubectl create rolebinding {role} --clusterrole={role} --serviceaccount={account} -n NAMESPACE{flags}`)
 	ManifestUndo = message(
 		"kubectl rollout undo restores scripts, but not permissions. If those changed, apply the old manifest.",
@@ -80,6 +84,26 @@ var (
 	NameFlagMissing = message(
 		"--name NAME is missing: {program} does not tell this job from others",
 		"缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
+)
+
+// Errors about the namespaces in which the manifest grants permissions.
+var (
+	GrantNeedsSelector = message(
+		"--grant-all-namespaces needs --namespace-selector; to watch all namespaces, use -A",
+		"--grant-all-namespaces 必须与 --namespace-selector 一起使用；监听所有命名空间请用 -A")
+	TryListNamespaces = message(
+		"use a login that may list namespaces, or pass --grant-all-namespaces to grant the permissions everywhere",
+		"换一个有权 list 命名空间的身份；或加 --grant-all-namespaces，在所有命名空间授予权限")
+)
+
+// The error for an object that "kubectl apply" would refuse.
+var (
+	TooLargeToApply = message(
+		"the {kind} takes {size} KiB as JSON, but kubectl apply can store at most {limit} KiB",
+		"{kind} 转成 JSON 后有 {size} KiB，而 kubectl apply 最多只能保存 {limit} KiB")
+	TryFilesInImage = message(
+		"put large files into the image, instead of --script, --env or the arguments",
+		"把较大的文件放进镜像，不要通过 --script、--env 或参数传入")
 )
 
 // Usage errors of the flags that configure the container.

@@ -116,6 +116,11 @@ var (
 		"--finalizer 缺少权限：{right}；尚未修改任何对象")
 )
 
+// BadFieldManager is the usage error for a name with which every write would fail.
+var BadFieldManager = message(
+	"--field-manager must be printable text of at most {limit} bytes, or the API server refuses it",
+	"--field-manager 只能包含可打印字符，且不超过 {limit} 字节，否则 API server 会拒绝")
+
 // Errors for a --state file that package runner cannot use. The file remembers
 // the objects that have failed and are not retried (parked), so it fits only a
 // command that selects the same objects. {what} names the setting that differs,
@@ -129,12 +134,17 @@ var (
 	StateOfOtherCommand = message(
 		"--state {file} belongs to a command for other objects: {what} {kept}, not {asked}",
 		"--state {file} 属于处理其他对象的命令：{what} 是 {kept}，不是 {asked}")
-	StateOfOtherLogin = message(
-		"--state {file} was written for the cluster {server} with other credentials in its address",
-		"--state {file} 记录的集群也是 {server}，但地址里的凭据与这次的不同")
 	TryOtherState = message(
 		"another file, or rm {file} to forget what is parked",
 		"换一个文件；或 rm {file}，清除搁置记录")
+	StateOfNewerVersion = message(
+		"--state {file} was written by a newer version of hark",
+		"--state {file} 是由更新版本的 hark 写入的")
+	TryUpgrade = message("upgrade hark, or use another file", "升级 hark，或换一个文件")
+
+	StateTooLarge = message(
+		"--state {file} exceeds the limit of {limit} MiB",
+		"--state {file} 超过了 {limit} MiB 的上限")
 	TryStateFile = message("ls -l {file}, or another file", "ls -l {file}，或换一个文件")
 )
 
