@@ -102,6 +102,9 @@ type Env struct {
 	// CredentialPlugin is the command of the kubeconfig's credential plugin, or
 	// "". connect.Flags.Client sets it, before any request is sent.
 	CredentialPlugin string
+	// PluginPolicyFile is the path of a kuberc that restricts credential plugins, or
+	// "". It is set together with CredentialPlugin.
+	PluginPolicyFile string
 	// TempDir is a directory from process.TempDir, which root.Main removes when
 	// the command ends. It is "" until PrivateDir or the command creates it.
 	TempDir string

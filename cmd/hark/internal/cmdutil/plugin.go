@@ -22,6 +22,9 @@ func (env *Env) PluginHint(failure string) string {
 	if _, err := exec.LookPath(env.CredentialPlugin); err != nil {
 		return env.Say(text.TryInstallPlugin, "plugin", plugin)
 	}
+	if env.PluginPolicyFile != "" {
+		return env.Say(text.TryPluginPolicy, "plugin", plugin, "file", text.Printable(env.PluginPolicyFile))
+	}
 	return env.Say(text.TryPluginLogin, "plugin", plugin)
 }
 

@@ -42,7 +42,7 @@ func (f *Flags) reload() (*rest.Config, error) {
 		f.onOtherCA()
 		return nil, errors.New("the kubeconfig has another certificate authority")
 	}
-	return newer, nil
+	return newer, f.applyPluginPolicy(newer)
 }
 
 // AcceptCA adds the certificate authorities of newer to those that are known for

@@ -19,7 +19,10 @@ const FlagAnnotation = "hark_connection"
 // AddFlags adds kubectl's connection flags to a command, such as --kubeconfig,
 // --context and --namespace. The result receives their values.
 func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
-	f := newFlags(env)
+	f := &Flags{
+		Env:       env,
+		Overrides: clientcmd.ConfigOverrides{ClusterDefaults: clientcmd.ClusterDefaults},
+	}
 	cmd.Flags().FuncP("namespace", "n", env.Pick(
 		"`Namespaces`, repeated or joined by commas; by default that of the context",
 		"`命名空间`，可重复指定或用逗号分隔；默认用 context 中的"), f.addNamespaces)

@@ -133,3 +133,45 @@ func TestPluginHint_isGivenWhenARequestOfRunFails(t *testing.T) {
 		})
 	}
 }
+
+func TestKuberc_decidesWhetherAPluginRuns(t *testing.T) {
+	const (
+		header   = "apiVersion: kubectl.config.k8s.io/v1beta1\nkind: Preference\n"
+		denyAll  = header + "credentialPluginPolicy: DenyAll\n"
+		allow    = header + "credentialPluginPolicy: Allowlist\ncredentialPluginAllowlist:\n"
+		refused  = "allow it in "
+		unusable = "set KUBERC=off"
+	)
+	for name, tc := range map[string]struct {
+		kuberc string
+		env    environment
+		runs   bool
+		says   string
+	}{
+		"no policy":         {kuberc: header, runs: true},
+		"only a comment":    {kuberc: "# nothing\n", runs: true},
+		"deny all":          {kuberc: denyAll, says: refused},
+		"saved on Windows":  {kuberc: "\ufeff" + strings.ReplaceAll(denyAll, "\n", "\r\n"), says: refused},
+		"allowed":           {kuberc: allow + "- command: touch\n", runs: true},
+		"another allowed":   {kuberc: allow + "- name: cat\n", says: refused},
+		"a newer one first": {kuberc: strings.Replace(header, "v1beta1", "v9", 1) + "---\n" + denyAll, says: refused},
+		"an unknown field":  {kuberc: denyAll + "other: 1\n", says: "ignored a part of"},
+		"mistyped policy":   {kuberc: header + "credentialPluginPolicy: denyall\n", says: unusable},
+		"no YAML":           {kuberc: denyAll + "[", says: unusable},
+		"a missing file":    {kuberc: header, env: environment{"KUBERC": "/no/such/kuberc"}, says: unusable},
+		"turned off":        {kuberc: denyAll, env: environment{"KUBERC": "off"}, runs: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newPluginCluster(t, "touch")
+			dir := filepath.Join(os.Getenv("HOME"), ".kube")
+			c.do(os.MkdirAll(dir, 0o700))
+			write(t, filepath.Join(dir, "kuberc"), tc.kuberc)
+
+			got := run(t.Context(), tc.env, "hark", "watch", "pods", "--kubeconfig", c.kubeconfig)
+			_, err := os.Stat(c.login)
+			if hasRun := err == nil; hasRun != tc.runs || !strings.Contains(got.err, tc.says) {
+				t.Errorf("the plugin has run: %t; want %t and %q: %s", hasRun, tc.runs, tc.says, got)
+			}
+		})
+	}
+}

@@ -1,0 +1,122 @@
+package connect
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/client-go/plugin/pkg/client/auth/exec"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/homedir"
+	kuberc "k8s.io/kubectl/pkg/config"
+	"k8s.io/kubectl/pkg/config/scheme"
+
+	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
+)
+
+// A kuberc holds the user's preferences for kubectl. It can forbid credential
+// plugins, because a kubeconfig from elsewhere may name any program as one. kubectl's
+// types decode the file, and client-go enforces the policy. kubectl's own loader is
+// not used, because it depends on cli-runtime and so on Kustomize.
+
+// applyPluginPolicy gives the credential plugin of config, if it has one, the policy
+// of the user's kuberc. Unlike kubectl, it fails for any kuberc that it cannot read,
+// because that may be meant to forbid the plugin.
+func (f *Flags) applyPluginPolicy(config *rest.Config) error {
+	if config.ExecProvider == nil {
+		return nil
+	}
+	path := kubercPath(f.Env)
+	if path == "" {
+		return nil
+	}
+
+	policy, err := readPluginPolicy(path)
+	isOptional := f.Env.Getenv("KUBERC") == ""
+	switch {
+	case isOptional && errors.Is(err, fs.ErrNotExist):
+		return nil
+	case runtime.IsStrictDecodingError(err):
+		// The field may be mistyped, or belong to a newer kubectl.
+		f.Env.LogOnce(text.Printable(f.Env.Say(text.KubercFieldIgnored, "file", path, "reason", err.Error())))
+	case err != nil:
+		message := f.Env.Say(text.BadKuberc, "file", path, "reason", err.Error())
+		return cmdutil.NewFailure(message, f.Env.Say(text.TryFixKuberc), err)
+	}
+
+	config.ExecProvider.PluginPolicy = policy
+	return nil
+}
+
+// kubercPath returns the file that kubectl would read, or "" if it is turned off.
+func kubercPath(env *cmdutil.Env) string {
+	path := env.Getenv("KUBERC")
+	if path == "off" || strings.EqualFold(env.Getenv("KUBECTL_KUBERC"), "false") {
+		return ""
+	}
+	return cmp.Or(path, filepath.Join(homedir.HomeDir(), clientcmd.RecommendedHomeDir, "kuberc"))
+}
+
+// readPluginPolicy returns the policy of a kuberc. The policy is valid despite an
+// error for which runtime.IsStrictDecodingError holds.
+func readPluginPolicy(path string) (api.PluginPolicy, error) {
+	if path != os.DevNull && isTooLargeOrDevice(path) {
+		return api.PluginPolicy{}, errors.New("it is a device, or too large")
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return api.PluginPolicy{}, err
+	}
+	defer func() { _ = file.Close() }()
+
+	preference, err := decodePreference(transform.NewReader(file, unicode.BOMOverride(transform.Nop)))
+	if preference == nil {
+		return api.PluginPolicy{}, err
+	}
+
+	policy := api.PluginPolicy{PolicyType: api.PolicyType(preference.CredentialPluginPolicy)}
+	for _, entry := range preference.CredentialPluginAllowlist {
+		policy.Allowlist = append(policy.Allowlist, api.AllowlistEntry(entry))
+	}
+	return policy, cmp.Or(exec.ValidatePluginPolicy(policy), err)
+}
+
+// decodePreference returns the first document that has a known version, because one
+// file may serve several versions of kubectl. It returns nil for an empty file. A
+// strict decoding error comes together with the result.
+func decodePreference(in io.Reader) (*kuberc.Preference, error) {
+	var unknownErr error
+	documents := yaml.NewYAMLReader(bufio.NewReader(in))
+	for {
+		document, err := documents.Read()
+		if errors.Is(err, io.EOF) {
+			return nil, unknownErr
+		}
+		if err != nil {
+			return nil, err
+		}
+		if content, _ := yaml.ToJSON(document); string(content) == "null" {
+			continue // only comments
+		}
+
+		object, _, err := scheme.StrictCodecs.UniversalDecoder().Decode(document, nil, nil)
+		if runtime.IsNotRegisteredError(err) {
+			unknownErr = err
+			continue
+		}
+		preference, _ := object.(*kuberc.Preference)
+		return preference, err
+	}
+}
