@@ -86,10 +86,10 @@ func TestManifest_repeatsTheConnectionFlagsInEachCommand(t *testing.T) {
 		"--token", "hunter2", "cm", "--namespace-selector", "a=b", "--image", "i", "--", "./x")
 	flags := c.kubeconfigFlag() + " --token TOKEN --as bob"
 
-	// There are two commands to delete and one to bind a role. The two that forward
-	// the ports are printed twice.
+	// There are two commands to delete. The one that binds a role and the two that
+	// forward the ports are printed twice.
 	all := got.out + got.err
-	if n := strings.Count(all, flags); n != 7 || strings.Contains(all, "hunter2") {
-		t.Errorf("%q occurs %d times; want 7, and no token:\n%s", flags, n, all)
+	if n := strings.Count(all, flags); n != 8 || strings.Contains(all, "hunter2") {
+		t.Errorf("%q occurs %d times; want 8, and no token:\n%s", flags, n, all)
 	}
 }

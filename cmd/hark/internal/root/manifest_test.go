@@ -374,7 +374,7 @@ func TestManifest_writesTheRightsForAScope(t *testing.T) {
 		"- --divide-cache=true\n":                           1,
 		"- --related-optional=owned=gadgetry.example.com\n": 1,
 		"- --namespace=":                                    0,
-		"kind: ClusterRoleBinding\n":                        2,
+		"kind: ClusterRoleBinding\n":                        1,
 		"--clusterrole=hark:ops:job:selected --serviceaccount=ops:job -n NAMESPACE --kubeconfig ": 1,
 	} {
 		if strings.Count(got.out, text) != times {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/time/rate"
+	metav1validation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -17,6 +18,7 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/engine"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/cmd/hark/internal/runner/when"
+	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -26,6 +28,8 @@ import (
 // AddTo declares them, and the help texts there, in English and Chinese,
 // describe each field. EngineOptions validates and converts the values.
 type Flags struct {
+	lang text.Lang // of the errors; set by AddTo
+
 	// Which changes cause runs.
 	on     []string
 	when   string
@@ -67,6 +71,7 @@ var (
 
 // AddTo adds the flags to the command.
 func (f *Flags) AddTo(env *cmdutil.Env, cmd *cobra.Command) {
+	f.lang = env.Lang
 	flags := cmd.Flags()
 	flags.IntVar(&f.workers, "workers", 2, env.Pick("`Number` of parallel runs", "同时运行的`个数`"))
 	flags.DurationVar(&f.timeout, "timeout", time.Minute, env.Pick(
@@ -191,6 +196,10 @@ func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
 	o.ManagerNamed = cmd.Flags().Changed("field-manager")
 	if o.ManagerNamed && f.fieldManager == "" {
 		return o, errors.New("--field-manager must not be empty")
+	}
+	if problems := metav1validation.ValidateFieldManager(f.fieldManager, nil); len(problems) > 0 {
+		limit := strconv.Itoa(metav1validation.FieldManagerMaxLength)
+		return o, errors.New(f.lang.Say(text.BadFieldManager, "limit", limit))
 	}
 
 	// EdgeTriggered says that the filters select changes which a list does not

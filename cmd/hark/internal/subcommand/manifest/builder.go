@@ -1,15 +1,17 @@
 package manifest
 
 import (
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"go.yaml.in/yaml/v2"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"sigs.k8s.io/yaml"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -32,8 +34,15 @@ type manifestBuilder struct {
 	// dashPort is the port of the dashboard in the pods, or 0 if it is off.
 	dashPort int
 
-	// namespace is where the pods run. printManifest sets it after connecting.
+	// inspectCluster sets the remaining fields.
+
+	// namespace is where the pods run. It is a valid name.
 	namespace string
+	// selectedNamespaces holds those that match --namespace-selector, if
+	// bindsByNamespace is true.
+	selectedNamespaces []string
+	// hasDisruptionBudget is false for a server on which a budget could block drains.
+	hasDisruptionBudget bool
 }
 
 // newManifestBuilder parses the options and reads the scripts. program is the
@@ -69,21 +78,13 @@ func (b *manifestBuilder) yamlDocuments(env *cmdutil.Env, args []string) ([]byte
 	rules := b.rbacRules()
 
 	comment := env.Say(text.ManifestPermissions)
-
-	// With --namespace-selector, the manifest grants more than the pods need
-	// (see rbacObjects), so tell the user how to narrow that.
-	if len(rules.selected) > 0 {
-		comment += "\n" + env.Say(text.ManifestClusterBinding,
-			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name,
-			"flags", env.KubectlFlags)
-	}
-	comment += "\n" + env.Say(text.ManifestUndo)
+	comment += "\n" + b.bindingAdvice(env) + env.Say(text.ManifestUndo)
 	comment += "\n" + b.uninstallAdvice(env)
 	comment += "\n" + b.accessAdvice(env)
 	out := []byte("# " + strings.ReplaceAll(comment, "\n", "\n# ") + "\n")
 
 	for _, object := range b.objects(rules, args) {
-		document, err := marshalObject(object)
+		document, err := marshalObject(env, object)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +120,10 @@ func (b *manifestBuilder) objects(rules ruleSet, args []string) []runtime.Object
 		mountScripts(&deployment.Spec.Template, scripts)
 		objects = append(objects, scripts)
 	}
-	return append(objects, b.disruptionBudget(), deployment)
+	if b.hasDisruptionBudget {
+		objects = append(objects, b.disruptionBudget())
+	}
+	return append(objects, deployment)
 }
 
 // These labels let the user find what earlier manifests of a job have left. The
@@ -165,6 +169,20 @@ func (b *manifestBuilder) leaseNames() []string {
 	return names
 }
 
+// bindingAdvice returns complete lines that say where the permissions for
+// --namespace-selector apply, or "" without that flag.
+func (b *manifestBuilder) bindingAdvice(env *cmdutil.Env) string {
+	switch {
+	case b.grantsEverywhere:
+		return env.Say(text.ManifestClusterBinding, "role", b.selectedRoleName()) + "\n"
+	case b.bindsByNamespace():
+		return env.Say(text.ManifestRoleBindings, "number", strconv.Itoa(len(b.selectedNamespaces)),
+			"role", b.selectedRoleName(), "account", b.namespace+":"+b.name,
+			"flags", env.KubectlFlags) + "\n"
+	}
+	return ""
+}
+
 // uninstallAdvice returns the commands that delete the objects of earlier
 // manifests. There are two, because only the second needs access to the whole
 // cluster.
@@ -199,14 +217,36 @@ func (b *manifestBuilder) accessAdvice(env *cmdutil.Env) string {
 }
 
 // marshalObject returns an object as YAML, without its status and empty fields.
-func marshalObject(object runtime.Object) ([]byte, error) {
+func marshalObject(env *cmdutil.Env, object runtime.Object) ([]byte, error) {
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
 		return nil, err
 	}
 	delete(content, "status")
 	removeEmptyFields(content)
+	if err := checkApplicable(env, object, content); err != nil {
+		return nil, err
+	}
 	return yaml.Marshal(content)
+}
+
+// checkApplicable fails if "kubectl apply" would refuse an object for its size, after
+// it has created the others. kubectl copies the object into an annotation, as JSON,
+// in which a character such as < takes six bytes.
+func checkApplicable(env *cmdutil.Env, object runtime.Object, content map[string]any) error {
+	encoded, err := json.Marshal(content)
+	if err != nil {
+		return err
+	}
+
+	const addedByKubectl = `"annotations":{},` + "\n"
+	annotations := map[string]string{corev1.LastAppliedConfigAnnotation: string(encoded) + addedByKubectl}
+	if validation.ValidateAnnotationsSize(annotations) == nil {
+		return nil
+	}
+	message := env.Say(text.TooLargeToApply, "kind", object.GetObjectKind().GroupVersionKind().Kind,
+		"size", strconv.Itoa(len(encoded)>>10), "limit", strconv.Itoa(validation.TotalAnnotationSizeLimitB>>10))
+	return cmdutil.UsageError(message, env.Say(text.TryFilesInImage))
 }
 
 // removeEmptyFields removes, at any depth, the nulls and empty objects that the

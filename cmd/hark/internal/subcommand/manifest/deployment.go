@@ -117,7 +117,8 @@ func httpProbe(path string) *corev1.Probe {
 	}
 }
 
-// disruptionBudget returns a budget that lets a drain evict one pod at a time.
+// disruptionBudget returns a budget that lets a drain evict one pod at a time. A pod
+// that is not ready can always be evicted, or a broken job would block every drain.
 func (b *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   typeMeta("policy/v1", "PodDisruptionBudget"),
@@ -125,6 +126,8 @@ func (b *manifestBuilder) disruptionBudget() *policyv1.PodDisruptionBudget {
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: new(intstr.FromInt32(1)),
 			Selector:       b.podSelector(),
+
+			UnhealthyPodEvictionPolicy: new(policyv1.AlwaysAllow),
 		},
 	}
 }
@@ -179,6 +182,7 @@ func (o *options) podArguments(cmd *cobra.Command, types, program []string) []st
 // run" would reject. The list must name every flag that addOwnFlags defines.
 var manifestOnlyFlags = []string{
 	"name", "image", "replicas", "allow", "script", "env", "from", "mount", "requests", "limits",
+	"grant-all-namespaces",
 }
 
 // isPassedOn reports whether the pod gets a flag as the user set it.

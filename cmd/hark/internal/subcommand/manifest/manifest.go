@@ -40,6 +40,8 @@ type options struct {
 	allow       []string // --allow
 	scriptPaths []string // --script
 	container   containerFlags
+
+	grantsEverywhere bool // --grant-all-namespaces
 }
 
 // notInPod lists the flags of "hark run" that this command does not accept. The
@@ -113,6 +115,9 @@ func (o *options) addOwnFlags(env *cmdutil.Env, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&o.allow, "allow", nil, env.Pick(
 		"Give CMD a permission, `VERBS=TYPE`, such as get,patch=deploy; can be repeated",
 		"授予 CMD 权限：`VERBS=TYPE`，如 get,patch=deploy；可重复指定"))
+	cmd.Flags().BoolVar(&o.grantsEverywhere, "grant-all-namespaces", false, env.Pick(
+		"With --namespace-selector, grant the permissions in all namespaces, not only in those that match now",
+		"使用 --namespace-selector 时，在所有命名空间授予权限，而不只是当前匹配的那些"))
 	cmd.Flags().StringArrayVar(&o.scriptPaths, "script", nil, env.Pick(
 		"Ship this `file` in a ConfigMap, into the working directory of CMD; can be repeated",
 		"通过 ConfigMap 把此`文件`放入 CMD 的工作目录；可重复指定"))
@@ -156,7 +161,9 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []stri
 	if o.name == "" {
 		o.name = defaultName(program, primary[0].Kind.GVR.Resource)
 	}
-	builder.namespace = cluster.DefaultNamespace
+	if err := builder.inspectCluster(cmd.Context(), env, cluster); err != nil {
+		return err
+	}
 
 	// The pods get the types as the user wrote them. parseRunArgs has made sure
 	// that there is a "--".
@@ -171,7 +178,7 @@ func printManifest(env *cmdutil.Env, cmd *cobra.Command, o *options, args []stri
 
 	// The YAML contains the same advice, but nobody reads a comment that is
 	// piped to kubectl.
-	env.Log(builder.accessAdvice(env))
+	env.Log(builder.bindingAdvice(env) + builder.accessAdvice(env))
 	return nil
 }
 
@@ -201,7 +208,7 @@ func (o *options) parseRunArgs(
 	return targets, program, nil
 }
 
-// checkOwnFlags checks --image, --replicas and --name.
+// checkOwnFlags checks --image, --replicas, --grant-all-namespaces and --name.
 func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []string) error {
 	usageError := func(problem string) error {
 		return cmdutil.UsageError(problem, env.TryHelp(cmd))
@@ -211,6 +218,9 @@ func (o *options) checkOwnFlags(env *cmdutil.Env, cmd *cobra.Command, program []
 	}
 	if o.replicas < 1 {
 		return usageError(fmt.Sprintf("--replicas must be at least 1, not %d", o.replicas))
+	}
+	if o.grantsEverywhere && o.run.Selection.NamespaceSelector() == "" {
+		return usageError(env.Say(text.GrantNeedsSelector))
 	}
 
 	// Without --name, the objects are named after the program. That needs a

@@ -2,22 +2,18 @@ package manifest
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/selection"
 	"github.com/gocampus/hark/cmd/hark/internal/subcommand/run"
-	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 )
 
@@ -38,53 +34,8 @@ type grant struct {
 	// are nil in the grants that resolveGrants adds for hark itself.
 	targets []selection.Target
 	// resolved holds the resources and namespaces to which the grant applies.
-	// It is nil until resolveGrants sets it.
+	// parseGrant adds the virtual resources, and resolveGrants those of targets.
 	resolved []selection.ResolvedTarget
-}
-
-// knownVerbs are the verbs that --allow accepts.
-var knownVerbs = strings.Fields(
-	"get list watch create update patch delete deletecollection bind escalate impersonate use")
-
-// commonSubresources are refused as object names in --allow. A user who writes
-// pods/log, as in an RBAC rule, means the subresource and not a pod named
-// "log".
-var commonSubresources = strings.Fields("status scale finalizers log exec eviction portforward")
-
-// parseGrant parses a value of --allow, which has the form
-//
-//	VERB,…=TYPE[/NAME][:n=NS,…][:sub=SUBRESOURCE]
-func parseGrant(env *cmdutil.Env, value string) (g grant, err error) {
-	verbs, arg, _ := strings.Cut(value, "=")
-	arg, subresource, hasSubresource := strings.Cut(arg, ":sub=")
-	g.verbs = strings.Split(verbs, ",")
-	g.subresource = subresource
-	g.targets, err = selection.ParseTargets([]string{arg})
-
-	// ParseTargets also accepts label and field selectors, which an RBAC rule
-	// cannot have. All mistakes get the same error, which shows the right form.
-	hasSelector := strings.Contains(arg, ":l=") || strings.Contains(arg, ":f=")
-	hasBadSubresource := hasSubresource && len(validation.IsDNS1123Label(subresource)) > 0
-	hasUnknownVerb := slices.ContainsFunc(g.verbs, func(verb string) bool {
-		return !slices.Contains(knownVerbs, verb)
-	})
-	isInvalid := hasSelector || hasBadSubresource || hasUnknownVerb
-	if err != nil || isInvalid {
-		return g, errors.New(env.Say(text.BadAllow,
-			"value", value, "verbs", strings.Join(knownVerbs, ",")))
-	}
-
-	// A user who has written :sub= knows how to name a subresource, so a name
-	// such as "log" is then really that of an object.
-	if hasSubresource {
-		return g, nil
-	}
-	for _, t := range g.targets {
-		if slices.Contains(commonSubresources, t.Name) {
-			return g, errors.New(env.Say(text.SubresourceAsName, "value", value, "name", t.Name))
-		}
-	}
-	return g, nil
 }
 
 // resolveGrants looks up the targets of --allow, and adds the grants that hark
@@ -104,10 +55,11 @@ func (b *manifestBuilder) resolveGrants(
 	// This must come after resolveWatched, whose kinds have to be watchable.
 	b.run.Selection.ListOnly = true
 	for i, g := range b.grants {
-		b.grants[i].resolved, err = cluster.WithTargets(g.targets).ResolveTargets(ctx)
+		resolved, err := cluster.WithTargets(g.targets).ResolveTargets(ctx)
 		if err != nil {
 			return err
 		}
+		b.grants[i].resolved = slices.Concat(g.resolved, resolved)
 	}
 
 	forInformers := grant{verbs: []string{"list", "watch"}, resolved: watched}
@@ -223,12 +175,25 @@ func (b *manifestBuilder) rbacObjects(rules ruleSet) (objects []runtime.Object) 
 		objects = append(objects, b.boundClusterRole(b.qualifiedName(), rules.clusterWide)...)
 	}
 
-	// RBAC cannot select namespaces by label, so these rules apply everywhere.
-	// They get a ClusterRole of their own, which the user can bind more narrowly.
-	if len(rules.selected) > 0 {
-		objects = append(objects, b.boundClusterRole(b.selectedRoleName(), rules.selected)...)
+	// RBAC cannot select namespaces by label. So these rules get a ClusterRole of
+	// their own, which the user can bind in the namespaces that match later.
+	switch name := b.selectedRoleName(); {
+	case b.grantsEverywhere:
+		objects = append(objects, b.boundClusterRole(name, rules.selected)...)
+	case b.bindsByNamespace():
+		objects = append(objects, b.clusterRole(name, rules.selected))
+		for _, namespace := range b.selectedNamespaces {
+			meta := metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: b.labels()}
+			objects = append(objects, b.roleBinding(meta, "ClusterRole"))
+		}
 	}
 	return objects
+}
+
+// bindsByNamespace reports whether each namespace that matches --namespace-selector
+// gets a RoleBinding.
+func (o *options) bindsByNamespace() bool {
+	return o.run.Selection.NamespaceSelector() != "" && !o.grantsEverywhere
 }
 
 const rbacAPIVersion = "rbac.authorization.k8s.io/v1"
@@ -246,28 +211,35 @@ func (b *manifestBuilder) boundRole(namespace string, rules []rbacv1.PolicyRule)
 		ObjectMeta: meta,
 		Rules:      rules,
 	}
-	binding := &rbacv1.RoleBinding{
+	return []runtime.Object{role, b.roleBinding(meta, role.Kind)}
+}
+
+// roleBinding binds the Role or ClusterRole that has the name in meta.
+func (b *manifestBuilder) roleBinding(meta metav1.ObjectMeta, roleKind string) *rbacv1.RoleBinding {
+	return &rbacv1.RoleBinding{
 		TypeMeta:   typeMeta(rbacAPIVersion, "RoleBinding"),
 		ObjectMeta: meta,
 		Subjects:   b.subjects(),
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: role.Kind, Name: role.Name},
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: roleKind, Name: meta.Name},
 	}
-	return []runtime.Object{role, binding}
+}
+
+func (b *manifestBuilder) clusterRole(name string, rules []rbacv1.PolicyRule) *rbacv1.ClusterRole {
+	return &rbacv1.ClusterRole{
+		TypeMeta:   typeMeta(rbacAPIVersion, "ClusterRole"),
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: b.labels()},
+		Rules:      rules,
+	}
 }
 
 // boundClusterRole is like boundRole for a ClusterRole.
 func (b *manifestBuilder) boundClusterRole(
 	name string, rules []rbacv1.PolicyRule,
 ) []runtime.Object {
-	meta := metav1.ObjectMeta{Name: name, Labels: b.labels()}
-	role := &rbacv1.ClusterRole{
-		TypeMeta:   typeMeta(rbacAPIVersion, "ClusterRole"),
-		ObjectMeta: meta,
-		Rules:      rules,
-	}
+	role := b.clusterRole(name, rules)
 	binding := &rbacv1.ClusterRoleBinding{
 		TypeMeta:   typeMeta(rbacAPIVersion, "ClusterRoleBinding"),
-		ObjectMeta: meta,
+		ObjectMeta: role.ObjectMeta,
 		Subjects:   b.subjects(),
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: role.Kind, Name: role.Name},
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,7 +29,7 @@ const scriptsDir = "/scripts"
 
 // maxScriptBytes limits the total size of the scripts. "kubectl apply" copies
 // an object as JSON to an annotation of at most 256 KiB, and the escapes of
-// JSON need room too. text.BadScriptContent quotes this limit.
+// JSON need room too: see checkApplicable. text.BadScriptContent quotes this limit.
 const maxScriptBytes = 128 << 10
 
 // readScripts returns the contents of the files at paths, by their base names.
@@ -40,7 +41,7 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 	for _, path := range paths {
 		// The path may be a pipe, which blocks until its writer is done.
 		stopNotice := env.SayIfSlow(text.WaitingForPipe, "file", path)
-		content, err := os.ReadFile(path)
+		content, err := readAtMost(path, maxScriptBytes+1)
 		stopNotice()
 		if err != nil {
 			if connection.IsContents(path) {
@@ -63,6 +64,16 @@ func readScripts(env *cmdutil.Env, paths, program []string) (map[string]string, 
 		scripts[name] = string(content)
 	}
 	return scripts, checkExecutable(env, scripts, program[0])
+}
+
+// readAtMost returns the beginning of a file, which may be endless.
+func readAtMost(path string, limit int64) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	return io.ReadAll(io.LimitReader(file, limit))
 }
 
 // usesWrongPath reports whether a command line refers to the script at localPath
