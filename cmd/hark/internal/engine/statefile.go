@@ -7,13 +7,24 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/gocampus/hark/cmd/hark/internal/atomicfile"
 )
 
-// stateSchema names the format of a state file.
-const stateSchema = "hark.run.state/v1"
+// stateSchema names the format of a state file. It ends with the format's version.
+const (
+	stateSchemaPrefix = "hark.run.state/v"
+	stateSchema       = stateSchemaPrefix + "1"
+)
+
+// MaxStateBytes limits the size of a state file. That is room for 150,000 keys with
+// long errors.
+const MaxStateBytes = 128 << 20
 
 // stateFile is the JSON form of a State, in the file that "hark run --state"
 // names. Package runner reads the file at the start, and rewrites it when the
@@ -24,9 +35,17 @@ type stateFile struct {
 	Keys   []SavedKey `json:"keys"`
 }
 
-// ErrNoState is wrapped by the error of ReadState for a file that is not a state
-// file.
-var ErrNoState = errors.New("this is no state of hark run")
+// The errors for a file that cannot be used. ReadState and WriteState wrap them.
+var (
+	// ErrNoState means that the file is not a state file.
+	ErrNoState = errors.New("this is no state of hark run")
+
+	// ErrNewerState means that the file has a later format than this hark knows.
+	ErrNewerState = errors.New("a newer version of hark has written this state")
+
+	// ErrStateTooLarge means that the file exceeds MaxStateBytes, or would do so.
+	ErrStateTooLarge = fmt.Errorf("the state exceeds the limit of %d MiB", MaxStateBytes>>20)
+)
 
 // ReadState reads a state file. A missing or empty file yields an empty state.
 // The error wraps ErrNoState if the content is not a valid state, or if path
@@ -43,6 +62,9 @@ func ReadState(path string) (*State, error) {
 	if isSpecialFile {
 		return nil, fmt.Errorf("%s: %w: not a regular file", path, ErrNoState)
 	}
+	if err == nil && info.Size() > MaxStateBytes {
+		return nil, fmt.Errorf("%s: %w", path, ErrStateTooLarge)
+	}
 
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -57,15 +79,24 @@ func ReadState(path string) (*State, error) {
 
 // parseState decodes and validates the content of a state file.
 func parseState(content []byte) (*State, error) {
+	// An editor may have added a byte order mark, or saved the file as UTF-16.
+	content, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoState, err)
+	}
 	if len(bytes.TrimSpace(content)) == 0 {
 		return &State{}, nil
 	}
 
+	// Unmarshal goes on after a field of another type, which a newer format may have.
 	var f stateFile
-	if err := json.Unmarshal(content, &f); err != nil {
+	err = json.Unmarshal(content, &f)
+	switch {
+	case f.Schema != stateSchema && strings.HasPrefix(f.Schema, stateSchemaPrefix):
+		return nil, ErrNewerState
+	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrNoState, err)
-	}
-	if f.Schema != stateSchema {
+	case f.Schema != stateSchema:
 		return nil, fmt.Errorf("%w: its schema is %q; want %s", ErrNoState, f.Schema, stateSchema)
 	}
 
@@ -96,5 +127,10 @@ func WriteState(path string, s *State) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(path, append(content, '\n'), 0o600)
+	content = append(content, '\n')
+	if len(content) > MaxStateBytes {
+		// The old file stays, because ReadState would refuse the new one.
+		return fmt.Errorf("%s: %w", path, ErrStateTooLarge)
+	}
+	return atomicfile.Write(path, content, 0o600)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gocampus/hark/cmd/hark/internal/engine"
 	"github.com/gocampus/hark/harktest"
 )
 
@@ -122,14 +121,18 @@ func TestRun_hidesTheLoginOfTheServerInAStateFile(t *testing.T) {
 			"--state", path, "--once", "--", os.Args[0])
 	}
 
-	// The file has the whole address, as it always had, and fits only that.
-	first := withLogin("ann:hunter2")
-	expectNoCredential(t, runOn(first), "exit 0")
-	expectNoCredential(t, runOn(first), "exit 0")
-	if state, err := engine.ReadState(path); err != nil || state.Scope.Cluster != first {
-		t.Errorf("the state is %+v, %v; want the cluster %s", state, err, first)
+	expectNoCredential(t, runOn(withLogin("ann:hunter2")), "exit 0")
+	saved := read(t, path)
+	if strings.Contains(saved, "hunter2") || !strings.Contains(saved, withLogin("REDACTED")) {
+		t.Errorf("the state is %s; want the address without its login", saved)
+	}
+
+	// A file that has the login opens too, also after a new password, and loses it.
+	write(t, path, strings.Replace(saved, "REDACTED", "ann:hunter2", 1))
+	expectNoCredential(t, runOn(withLogin("ann:hunter3")), "exit 0")
+	if again := read(t, path); again != saved {
+		t.Errorf("the state is %s; want %s", again, saved)
 	}
 
 	expectNoCredential(t, runOn(c.Config().Host), `cluster "`+withLogin("REDACTED")+`", not`)
-	expectNoCredential(t, runOn(withLogin("bob:hunter2")), "with other credentials in its address")
 }

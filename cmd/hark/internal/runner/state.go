@@ -59,10 +59,14 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 		return nil
 	}
 
+	// An address may hold a password, which does not identify the cluster.
+	scope.Cluster = connection.RedactAddress(scope.Cluster)
 	if state.Scope != nil {
+		state.Scope.Cluster = connection.RedactAddress(state.Scope.Cluster)
 		if what, kept, asked := state.Scope.Difference(scope); what != "" {
-			return cmdutil.NewFailure(r.describeOtherScope(what, kept, asked),
-				r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
+			message := r.env.Say(text.StateOfOtherCommand, "file", path, "what", what,
+				"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
+			return cmdutil.NewFailure(message, r.env.Say(text.TryOtherState, "file", console.Quote(path)), nil)
 		}
 	}
 
@@ -79,20 +83,6 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 	return nil
 }
 
-// describeOtherScope words a result of Scope.Difference, without the credentials
-// that the address of a cluster may have.
-func (r *Runner) describeOtherScope(what, kept, asked string) string {
-	if what == "cluster" {
-		kept = connection.RedactAddress(kept)
-		asked = connection.RedactAddress(asked)
-	}
-	if kept == asked {
-		return r.env.Say(text.StateOfOtherLogin, "file", r.flags.State, "server", kept)
-	}
-	return r.env.Say(text.StateOfOtherCommand, "file", r.flags.State, "what", what,
-		"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
-}
-
 // stateError adds advice to an error of the state file.
 func (r *Runner) stateError(err error) error {
 	path := r.flags.State
@@ -100,6 +90,15 @@ func (r *Runner) stateError(err error) error {
 		message := r.env.Say(text.StateInUse, "file", path, "process", cmp.Or(used.Process, "?"))
 		return cmdutil.NewFailure(message, r.env.Say(text.TryOwnState), err)
 	}
-	return cmdutil.NewFailure("--state: "+err.Error(),
-		r.env.Say(text.TryStateFile, "file", console.Quote(path)), err)
+
+	message := "--state: " + err.Error()
+	try := r.env.Say(text.TryStateFile, "file", console.Quote(path))
+	switch {
+	case errors.Is(err, engine.ErrNewerState):
+		message = r.env.Say(text.StateOfNewerVersion, "file", path)
+		try = r.env.Say(text.TryUpgrade)
+	case errors.Is(err, engine.ErrStateTooLarge):
+		message = r.env.Say(text.StateTooLarge, "file", path, "limit", strconv.Itoa(engine.MaxStateBytes>>20))
+	}
+	return cmdutil.NewFailure(message, try, err)
 }
