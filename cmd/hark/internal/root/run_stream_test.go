@@ -82,3 +82,20 @@ func TestRun_streamExplainsAnswersThatDoNotCount(t *testing.T) {
 	hark.says(`ignored an answer in $HARK_RESULT: it lacks the "id"`)
 	hark.interrupt()
 }
+
+func init() {
+	roles["stray-answers"] = func() {
+		request, _ := bufio.NewReader(os.Stdin).ReadBytes('\n')
+		writeResult(strings.Repeat("{}\n", 1000) + doneAnswer(request))
+	}
+}
+
+func TestStream_warnsOnlyOnceOfStrayAnswers(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("a", "1")
+	hark := c.run("configmaps", "--once", "--stream", "--", program(t, "stray-answers"))
+	hark.exit()
+	if warnings := strings.Count(hark.err.String(), "ignored an answer"); warnings != 1 {
+		t.Errorf("%d warnings; want 1", warnings)
+	}
+}

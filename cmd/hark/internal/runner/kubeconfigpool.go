@@ -237,10 +237,13 @@ func (f *kubeconfigFile) load() *api.Config {
 // read returns the content of the file, or nil if it cannot be read. The caller holds
 // the pool's mu.
 func (f *kubeconfigFile) read() []byte {
-	if !f.pool.dir.isInPlace() {
+	// The program may have left a link, or a pipe, which would block.
+	dir := f.pool.dir
+	info, err := dir.root.Lstat(f.name)
+	if err != nil || !info.Mode().IsRegular() || !dir.isInPlace() {
 		return nil
 	}
-	content, _ := f.pool.dir.root.ReadFile(f.name)
+	content, _ := dir.root.ReadFile(f.name)
 	return content
 }
 

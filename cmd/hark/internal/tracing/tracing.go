@@ -4,9 +4,11 @@
 package tracing
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,17 +29,22 @@ const flushTimeout = 5 * time.Second
 
 // Observer returns an observer that sends spans by OTLP over HTTP. It returns
 // nil unless getenv has OTEL_EXPORTER_OTLP_ENDPOINT or
-// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. The SDK reads the other OTEL_ variables
+// OTEL_EXPORTER_OTLP_TRACES_ENDPOINT, and if OTEL_SDK_DISABLED or
+// OTEL_TRACES_EXPORTER turns tracing off. The SDK reads the other OTEL_ variables
 // from the environment of the process.
 //
 // An error of tracing does not stop the command. The first one is passed to
-// onError, and later ones are dropped. If the endpoint is invalid, the observer
-// is nil too.
+// onError, and later ones are dropped. If the endpoint is invalid, or after an
+// *UnsupportedError, the observer is nil too.
 //
 // stop is never nil. It sends the remaining spans, for at most flushTimeout.
 func Observer(getenv func(string) string, onError func(error)) (o telemetry.Observer, stop func()) {
 	endpoint := tracesEndpoint(getenv)
-	if endpoint == "" {
+	if endpoint == "" || isTurnedOff(getenv) {
+		return nil, func() {}
+	}
+	if err := checkSupported(getenv); err != nil {
+		onError(err)
 		return nil, func() {}
 	}
 
@@ -62,6 +69,48 @@ func Observer(getenv func(string) string, onError func(error)) (o telemetry.Obse
 		exporter.report(provider.Shutdown(ctx))
 	}
 	return opaque.Unwrap(spans.New(provider)), stop
+}
+
+// exporterVariable holds a comma-separated list of exporters.
+const exporterVariable = "OTEL_TRACES_EXPORTER"
+
+// setting returns the value of a variable whose case does not matter.
+func setting(getenv func(string) string, name string) string {
+	return strings.ToLower(strings.TrimSpace(getenv(name)))
+}
+
+// isTurnedOff reports whether the environment forbids tracing. The SDK for Go reads
+// neither variable.
+func isTurnedOff(getenv func(string) string) bool {
+	return setting(getenv, "OTEL_SDK_DISABLED") == "true" || setting(getenv, exporterVariable) == "none"
+}
+
+// UnsupportedError says that a variable asks for an export that hark does not have.
+type UnsupportedError struct{ Variable, Value, Supported string }
+
+// Error implements error.
+func (e *UnsupportedError) Error() string {
+	return fmt.Sprintf("%s is %q; want %s", e.Variable, e.Value, e.Supported)
+}
+
+// checkSupported returns an *UnsupportedError unless the environment asks for OTLP
+// with protobuf over HTTP, which is the default. Further exporters are left out.
+func checkSupported(getenv func(string) string) error {
+	exporters := cmp.Or(setting(getenv, exporterVariable), "otlp")
+	if !slices.Contains(strings.Split(strings.ReplaceAll(exporters, " ", ""), ","), "otlp") {
+		return &UnsupportedError{Variable: exporterVariable, Value: exporters, Supported: "otlp"}
+	}
+
+	// The variable for traces overrides the general one.
+	const supported = "http/protobuf"
+	name := "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"
+	if setting(getenv, name) == "" {
+		name = "OTEL_EXPORTER_OTLP_PROTOCOL"
+	}
+	if protocol := cmp.Or(setting(getenv, name), supported); protocol != supported {
+		return &UnsupportedError{Variable: name, Value: protocol, Supported: supported}
+	}
+	return nil
 }
 
 // tracesEndpoint returns the URL to send spans to, or "" if none is configured.

@@ -86,3 +86,35 @@ func TestObserver_isOffWithoutAnEndpoint(t *testing.T) {
 		t.Errorf("TRACEPARENT=%s, %v; want neither", parent, failures)
 	}
 }
+
+func TestObserver_followsTheVariablesThatChooseAnExport(t *testing.T) {
+	for variables, want := range map[string]string{
+		"OTEL_SDK_DISABLED=TRUE":                    "off",
+		"OTEL_SDK_DISABLED=false":                   "on",
+		"OTEL_TRACES_EXPORTER=none":                 "off",
+		"OTEL_TRACES_EXPORTER=console,otlp":         "on",
+		"OTEL_TRACES_EXPORTER=zipkin":               `OTEL_TRACES_EXPORTER is "zipkin"; want otlp`,
+		"OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf": "on",
+		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc":          `OTEL_EXPORTER_OTLP_PROTOCOL is "grpc"; want http/protobuf`,
+
+		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=http/protobuf": "on",
+		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_SDK_DISABLED=true":                           "off",
+	} {
+		// No span begins, so nothing is sent.
+		env := map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://collector.test"}
+		for variable := range strings.FieldsSeq(variables) {
+			name, value, _ := strings.Cut(variable, "=")
+			env[name] = value
+		}
+
+		got := "off"
+		o, stop := Observer(func(name string) string { return env[name] }, func(err error) { got = err.Error() })
+		stop()
+		if o != nil {
+			got = "on"
+		}
+		if got != want {
+			t.Errorf("%s: %s; want %s", variables, got, want)
+		}
+	}
+}

@@ -49,30 +49,41 @@ func limitProducts(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 			return step, nil
 		}
 
-		// The check needs the evaluated arguments, so the call is replaced by one
-		// that checks them and then calls the implementation. The binding with the
-		// function's own name is the one that accepts all of its overloads.
-		overloads, err := env.Functions()[name].Bindings()
-		if err != nil {
-			return step, err
-		}
-		at := slices.IndexFunc(overloads, func(o *functions.Overload) bool {
-			return o.Operator == name
-		})
-		if at < 0 {
-			// There is no implementation to wrap, so the call stays as it is.
-			return step, nil
-		}
-
-		limited := func(args ...ref.Val) ref.Val {
+		return guardCall(env, call, func(args []ref.Val) ref.Val {
 			if productOfSizes(args, factors) > maxProducts[name] {
 				// withoutValues recognizes the beginning of this text.
 				return types.NewErr("operation cancelled: the arguments of %s are too large", name)
 			}
-			return callOverload(overloads[at], args)
-		}
-		return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(), limited), nil
+			return nil
+		})
 	}
+}
+
+// guardCall returns a call that first passes its evaluated arguments to check. If
+// that returns an error instead of nil, it is the result.
+func guardCall(
+	env *cel.Env, call interpreter.InterpretableCall, check func(args []ref.Val) ref.Val,
+) (interpreter.InterpretableCall, error) {
+	// The binding with the function's own name is the one that accepts all of its
+	// overloads.
+	name := call.Function()
+	overloads, err := env.Functions()[name].Bindings()
+	if err != nil {
+		return call, err
+	}
+	at := slices.IndexFunc(overloads, func(o *functions.Overload) bool { return o.Operator == name })
+	if at < 0 {
+		// There is no implementation to wrap, so the call stays as it is.
+		return call, nil
+	}
+
+	guarded := func(args ...ref.Val) ref.Val {
+		if err := check(args); err != nil {
+			return err
+		}
+		return callOverload(overloads[at], args)
+	}
+	return interpreter.NewCall(call.ID(), name, call.OverloadID(), call.Args(), guarded), nil
 }
 
 // variableArguments returns the positions of the arguments that are not constants.

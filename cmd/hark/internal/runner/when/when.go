@@ -119,6 +119,7 @@ func Compile(text string) (*Expr, error) {
 	program, err := env.Program(ast,
 		cel.InterruptCheckFrequency(1), // check maxTime in each turn of a loop
 		cel.CustomDecoratorV2(limitProducts(env)),
+		cel.CustomDecoratorV2(limitMemory(env)),
 		cel.EvalOptions(cel.OptOptimize),
 	)
 	if err != nil {
@@ -160,7 +161,11 @@ func (e *Expr) evaluate(variables map[string]any) (ref.Val, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxTime)
 	defer cancel()
 
+	variables[budgetVariable] = &budget{}
 	value, _, err := e.program.ContextEval(ctx, variables)
+	if errors.Is(err, ErrTooLarge) {
+		return nil, ErrTooLarge
+	}
 	if err != nil && ctx.Err() != nil {
 		return nil, errTooSlow
 	}
@@ -175,6 +180,9 @@ func isSecret(object map[string]any) bool {
 // errors of CEL have the same type, so they are told apart by their texts. A
 // known error is cut down to its fixed beginning, and any other is replaced.
 func withoutValues(err error) error {
+	if errors.Is(err, ErrTooLarge) {
+		return ErrTooLarge
+	}
 	for _, known := range []string{"no such key", "no such overload", "operation cancelled"} {
 		if strings.HasPrefix(err.Error(), known) {
 			return errors.New(known)

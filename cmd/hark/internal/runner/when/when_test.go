@@ -186,3 +186,37 @@ func TestUsesOld_findsOnlyTheVariable(t *testing.T) {
 		}
 	}
 }
+
+func TestMatch_limitsTheValuesThatItBuilds(t *testing.T) {
+	repeated := func(first, step string, times int) string {
+		return "[" + first + "]" + strings.Repeat(".map(v, "+step+")", times)
+	}
+	object := map[string]any{"text": strings.Repeat("a", 2<<20), "list": slices.Repeat([]any{"a"}, 10_000)}
+	thousand := strings.Repeat("b", 1000)
+
+	for text, isRefused := range map[string]bool{
+		repeated("object.text", "v + v", 3) + ".size() > 0":            false,
+		"object.list.map(v, v + v).join(',').size() > 0":               false,
+		"object.text.replace('a', '" + thousand + "', 1) != ''":        false,
+		"'%s'.format([object]) != '' && [object.list].flatten() != []": false,
+
+		repeated("object.text", "v + v", 7) + ".size() > 0":            true,
+		repeated("bytes(object.text)", "v + v", 7) + ".size() > 0":     true,
+		repeated("object.list", "v + v", 12) + ".size() > 0":           true,
+		"object.list.map(v, object.text + v).size() > 0":               true,
+		"object.text.replace('a', '" + thousand + "') != ''":           true,
+		"(object.text + object.text + object.text).split('')[0] != ''": true,
+		"lists.range(100).map(v, object.text).join() != ''":            true,
+		"'%s'.format([lists.range(100).map(v, object.text)]) != ''":    true,
+		"lists.range(100).map(v, [object.text]).flatten().size() > 0":  true,
+	} {
+		e, err := Compile(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		matched, err := e.Match(object, nil)
+		if matched == isRefused || (isRefused && !strings.Contains(err.Error(), "64 MiB")) {
+			t.Errorf("%.80s: %t, %v; want a refusal: %t", text, matched, err, isRefused)
+		}
+	}
+}
