@@ -176,6 +176,11 @@ func TestState_keepsARunThatAStopHasInterrupted(t *testing.T) {
 }
 
 func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
+	// This keeps the program's spec and its entry, and adds a field that nobody owns.
+	withoutTrace := by("hark-run", "2000-01-01T00:00:00Z")
+	withoutTrace["spec"] = 1
+	withoutTrace["data"] = "fixed"
+
 	for name, tc := range map[string]struct {
 		delay  time.Duration // from the end of the object's run to the change
 		fields map[string]any
@@ -187,9 +192,9 @@ func TestState_wakesAParkedObjectThatChangedDuringAPassOfOnce(t *testing.T) {
 		"a change just after the run":  {delay: time.Millisecond, wakes: true},
 		"a change during the run":      {delay: -time.Millisecond, wakes: true},
 		"a write during the run":       {delay: -time.Millisecond, fields: by("hark-run", "2000-01-01T00:00:01Z")},
-		"a change that leaves no trace after a write": {
-			delay: time.Second, fields: by("hark-run", "2000-01-01T00:00:00Z"), wakes: true,
-		},
+
+		"a second write within a second":              {delay: time.Second, fields: by("hark-run", "2000-01-01T00:00:00Z")},
+		"a change that leaves no trace after a write": {delay: time.Second, fields: withoutTrace, wakes: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			options := settings{Once: true, Workers: 2}

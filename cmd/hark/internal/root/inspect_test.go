@@ -197,7 +197,9 @@ func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hooks.Changed(telemetry.Cause{Reason: telemetry.ReasonWatch, Kind: &kube.Kind{}, New: written})
+	hooks.Changed(telemetry.Cause{
+		Reason: telemetry.ReasonWatch, Received: time.Now(), Kind: &kube.Kind{}, New: written,
+	})
 	server := httptest.NewServer(board)
 	defer server.Close()
 
