@@ -273,6 +273,24 @@ func TestRun_endsItsRunsAndFailsWithoutTheLease(t *testing.T) {
 	hark.says("error: this process has lost its Lease, and must be restarted: default/x: it was not renewed in time: the store is away\n")
 }
 
+func TestRun_endsWithAHintAtWhyItHasLostTheLease(t *testing.T) {
+	for code, want := range map[int]string{403: "grant get, list", 503: "raise --leader-elect-renew-deadline"} {
+		c := newCluster(t, harktest.Options{})
+		c.createConfigMap("a", "1")
+		hark := c.run("configmaps", "--leader-elect", leaseNameFlag,
+			"--leader-elect-lease-duration", "4s", "--leader-elect-renew-deadline", "1500ms",
+			"--leader-elect-retry-period", "200ms", "--", program(t, "endless"))
+		hark.prints("| begun\n")
+
+		c.Inject(harktest.Fault{Verb: "update", Resource: "leases", Code: code})
+		hark.exit()
+		_, last, _ := strings.Cut(hark.err.String(), "error: this process has lost its Lease")
+		if !strings.Contains(last, want) {
+			t.Errorf("after %d, the error lacks %q:\n%s", code, want, hark.err)
+		}
+	}
+}
+
 func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("fails", "1")
