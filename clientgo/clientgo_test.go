@@ -160,33 +160,47 @@ func (f shardedFactory) InformerFor(
 	return informer
 }
 
-func TestUse_refusesAShardSelector(t *testing.T) {
+// harktest ignores shard selectors, as an older server does.
+func TestUse_cachesOnlyTheShardOfTheFactory(t *testing.T) {
 	half := sharding.NewSelector(sharding.ShardRangeRequirement{
-		Key:   "object.metadata.uid",
+		Key:   "object.metadata.namespace",
 		Start: "0x0000000000000000",
 		End:   "0x8000000000000000",
 	})
 	for _, b := range contract.Backends {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			const text = "shard selectors are not supported"
 			w := contract.NewWorld(t, b, contract.Hark)
-			api := w.Client.CoreV1()
 			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
+			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, half}, w.Client.CoreV1().ConfigMaps(""), nil))
+			w.Informer = w.Factory.Core().V1().ConfigMaps().Informer()
+			events := w.Handle()
 
-			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, sharding.Everything()}, api.Pods(""), nil))
-			err := clientgo.Use(shardedFactory{w.Factory, half}, api.ConfigMaps(""), nil)
-			if !strings.Contains(fmt.Sprint(err), text) {
-				t.Errorf("got %v; want %s", err, text)
+			var want []string
+			putInEachNamespace := func(name string) {
+				for _, namespace := range []string{"default", "kube-system", "kube-public", "kube-node-lease"} {
+					key := namespace + "/" + name
+					w.Put(key + "=1")
+					if isInShard, _ := half.Matches(contract.Object(key)); isInShard {
+						want = append(want, key)
+					}
+				}
 			}
-
-			// If a program ignores that error, it must not get the objects of all
-			// shards.
-			w.Put("a=1")
+			putInEachNamespace("listed")
 			w.Start()
-			rig.Settle(10 * time.Second)
-			informer := w.Factory.Core().V1().ConfigMaps().Informer()
-			contract.Expect(t, "[] false true",
-				informer.GetStore().ListKeys(), informer.HasSynced(), contract.Logged.TakeCount(text) > 0)
+			putInEachNamespace("watched")
+			synctest.Wait()
+
+			rig.WantEqual(t, len(want) > 0 && len(want) < 8, true)
+			rig.WantEqual(t, contract.Sorted(w.Informer.GetStore().ListKeys()), contract.Sorted(want))
+			rig.WantEqual(t, len(events.Take()), len(want))
+			if w.Server == nil {
+				return
+			}
+			for _, r := range w.Server.Requests() {
+				if r.Verb == "list" || r.Verb == "watch" {
+					rig.WantEqual(t, r.Query.Get("shardSelector"), half.String())
+				}
+			}
 		})
 	}
 }

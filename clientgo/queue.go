@@ -15,7 +15,7 @@ import (
 //
 // Only the order of the items changes. Delays, retries, shutdown and the
 // workqueue_* metrics are still implemented by client-go. A queue with an empty
-// name reports no metrics.
+// name reports no metrics. With client-go 0.38, the queue is a workqueue.Pausable.
 //
 // An item has a namespace if it is a string "namespace/name", a
 // cache.ObjectName or a types.NamespacedName. All other items count as one
@@ -31,7 +31,7 @@ func NewQueue[T comparable](
 	plain := clientqueue.NewTypedWithConfig(clientqueue.TypedQueueConfig[T]{Name: name, Queue: order})
 	delaying := clientqueue.NewTypedDelayingQueueWithConfig(clientqueue.TypedDelayingQueueConfig[T]{
 		Name:  name,
-		Queue: fairQueue[T]{TypedInterface: plain, order: order},
+		Queue: newFairQueue(plain, order),
 	})
 	config := clientqueue.TypedRateLimitingQueueConfig[T]{DelayingQueue: delaying}
 	return clientqueue.NewTypedRateLimitingQueueWithConfig(limiter, config)
@@ -74,6 +74,29 @@ func (o fairOrder[T]) Pop() T {
 type fairQueue[T comparable] struct {
 	clientqueue.TypedInterface[T]
 	order fairOrder[T]
+}
+
+// pausable is workqueue.Pausable, which client-go lacks before 0.38.
+type pausable interface {
+	Pause()
+	Resume()
+}
+
+// newFairQueue returns a fairQueue that can be paused if plain can. The queues on
+// top of it offer that only if it does.
+func newFairQueue[T comparable](
+	plain clientqueue.TypedInterface[T], order fairOrder[T],
+) clientqueue.TypedInterface[T] {
+	fair := fairQueue[T]{TypedInterface: plain, order: order}
+	if p, canPause := plain.(pausable); canPause {
+		return pausableQueue[T]{fairQueue: fair, pausable: p}
+	}
+	return fair
+}
+
+type pausableQueue[T comparable] struct {
+	fairQueue[T]
+	pausable
 }
 
 func (q fairQueue[T]) Done(item T) {

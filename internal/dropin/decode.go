@@ -57,6 +57,11 @@ func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind
 		received.value = value
 		received.err = decodeTyped(object, value)
 	}
+
+	// The client would drop them too, because an older server sends them anyway.
+	if metadata, ok := received.value.(metav1.Object); ok && s.dropsManagedFields.Load() {
+		metadata.SetManagedFields(nil)
+	}
 	return received
 }
 

@@ -68,11 +68,6 @@ func (i *SharedIndexInformer) toStored(value any) (object *wire.Object, err erro
 
 // transformAndEncode does the work of toStored. The caller holds i.transforming.
 func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error) {
-	// The object may belong to another replica: see SetShardSelector.
-	if i.shardErr != nil {
-		return nil, i.shardErr
-	}
-
 	sent, err := meta.Accessor(value)
 	if err != nil {
 		return nil, err

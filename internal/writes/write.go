@@ -47,6 +47,8 @@ type Write struct {
 	// MetadataOnly says that the client has asked for metadata only, so that
 	// Object and Items may lack all other fields.
 	MetadataOnly bool
+	// LacksManagedFields says that it has asked the server to leave those out.
+	LacksManagedFields bool
 
 	// IsNoOp is set if the write is known to have changed nothing. Version then
 	// comes from an earlier write, perhaps of somebody else.
@@ -98,7 +100,7 @@ var wholeObjectSubresources = []string{
 func newWrite(r *Request, sent *http.Request) (w *Write, areOptionsKnown bool) {
 	// A client asks for metadata by "as=PartialObjectMetadata".
 	isConverted := strings.Contains(sent.Header.Get("Accept"), "as=")
-	w = &Write{Request: *r, MetadataOnly: isConverted}
+	w = &Write{Request: *r, MetadataOnly: isConverted, LacksManagedFields: DropsManagedFields(sent)}
 	if !r.Deletes() {
 		return w, true
 	}
@@ -110,6 +112,12 @@ func newWrite(r *Request, sent *http.Request) (w *Write, areOptionsKnown bool) {
 	w.SetsGracePeriod = options.GracePeriodSeconds != nil ||
 		sent.URL.Query().Has("gracePeriodSeconds")
 	return w, ok
+}
+
+// DropsManagedFields reports whether a request asks for a response without
+// managedFields, as those of client-go 0.38 do with rest.Config.DropManagedFields.
+func DropsManagedFields(sent *http.Request) bool {
+	return strings.Contains(sent.Header.Get("Accept"), "drop=metadata.managedFields")
 }
 
 // readResponse reads a successful response, and leaves its body readable. If

@@ -1,0 +1,74 @@
+package dropin_test
+
+import (
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// dropping returns a config whose requests are those of client-go 0.38 with
+// DropManagedFields. harktest ignores the parameter, as an older server does.
+func dropping(config *rest.Config) *rest.Config {
+	config = rest.CopyConfig(config)
+	config.ContentType = "application/json"
+	config.AcceptContentTypes = "application/json; drop=metadata.managedFields"
+	return config
+}
+
+func createManaged(w *contract.World, config *rest.Config, name string) {
+	o := contract.Object(name)
+	o.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "test", Operation: metav1.ManagedFieldsOperationUpdate}}
+	must.Get(kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").
+		Create(w.Context(), o, metav1.CreateOptions{}))
+}
+
+// managedFieldsOf says for each cached object whether it has managedFields.
+func managedFieldsOf(w *contract.World) map[string]bool {
+	has := map[string]bool{}
+	for _, o := range w.Store.List() {
+		has[o.(metav1.Object).GetName()] = o.(metav1.Object).GetManagedFields() != nil
+	}
+	return has
+}
+
+func TestInformer_dropsManagedFieldsIfItsClientWould(t *testing.T) {
+	for _, b := range contract.WithOwnWrites {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, contract.Hark)
+			whole := w.Config
+			w.Connect(dropping(whole))
+			w.Build("", nil)
+
+			createManaged(w, whole, "listed")
+			w.Start()
+			createManaged(w, w.Server.Config(), "watched")
+			rig.Settle(time.Second)
+			w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+			createManaged(w, whole, "written")
+			contract.Expect(t, "map[listed:false watched:false written:false]", managedFieldsOf(w))
+		})
+	}
+}
+
+func TestInformer_leavesAResponseWithoutManagedFieldsToTheWatch(t *testing.T) {
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
+		w.Start()
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+
+		createManaged(w, w.Config, "whole")
+		createManaged(w, dropping(w.Config), "dropped")
+		contract.Expect(t, "map[whole:true]", managedFieldsOf(w))
+
+		rig.Settle(time.Minute)
+		contract.Expect(t, "map[dropped:true whole:true]", managedFieldsOf(w))
+	})
+}
