@@ -81,9 +81,9 @@ oracle: SEEDS = 1000
 oracle: ## harkctrl's reads and events against the server's history; SEEDS=1000, or SEED=42 for one
 	HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -vet=off -count=1 -timeout 60m ./controllerruntime/harkctrl -run 'TheOracle$$' -args -seeds $(SEEDS)
 
-oracle-real: ## the same for 20 seeds on a real API server
+oracle-real: ## the same for 20 seeds, and three ordinary programs, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" HARK_SEED=$(SEED) \
-		$(GO) test -vet=off -count=1 -timeout 20m -parallel 20 ./controllerruntime/harkctrl -run TheOracleOnARealServer
+		$(GO) test -vet=off -count=1 -timeout 20m -parallel 20 ./controllerruntime/harkctrl -run OnARealServer
 
 soak: ## informers under random faults; SOAK=10m
 	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)

@@ -73,7 +73,9 @@ func (p period) String() string { return fmt.Sprintf("%d:%v", p.from, p.state) }
 
 // round describes one fault, with the writes during it and the recovery.
 type round struct {
-	hasOwnWrites bool // the cache may be ahead of its watches
+	// hasOwnWrites says that the cache may be ahead of its watches, which relaxes two
+	// rules. It is never set by default (difference: read-your-writes).
+	hasOwnWrites bool
 	hasRelist    bool
 }
 

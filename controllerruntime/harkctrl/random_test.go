@@ -599,7 +599,7 @@ func (r *randomRun) compareReads(kind schema.GroupVersionKind) {
 	list := func(mgr ctrl.Manager) string {
 		list := f.list(kind)
 		if err := mgr.GetCache().List(r.Context(), list, options...); err != nil {
-			return "an error" // If there are two reasons, either may be reported.
+			return "an error" // of two reasons, either may be reported (difference: which-error)
 		}
 		return describeRead(list, nil)
 	}
@@ -627,7 +627,7 @@ func (r *randomRun) expectEqual(read, hark string, stock func() string) {
 }
 
 // describeRead describes the result of a read. The items of a list are sorted,
-// because the stock cache has no order.
+// because the stock cache has no order (difference: order).
 func describeRead(result runtime.Object, err error) string {
 	if err != nil {
 		return err.Error()

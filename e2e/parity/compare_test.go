@@ -13,7 +13,7 @@ import (
 
 const (
 	// tolerance is the factor by which Hark may exceed each figure of the peer,
-	// which is stock controller-runtime.
+	// which is stock controller-runtime (difference: cost).
 	tolerance = 1.1
 
 	// smallRequestBytes is enough for a request that returns one pod.
@@ -51,7 +51,7 @@ func (c comparison) allowance() (requests int, took time.Duration) {
 }
 
 // jitter returns the small requests by which two runs of one side can differ,
-// because the pauses after a 403 are random.
+// because the pauses after a 403 are random (difference: retries).
 func (c comparison) jitter() int { return c.peer.forbidden / 3 }
 
 func newFigure[N int | time.Duration](name string, hark, peer, allowed N) figure {

@@ -20,6 +20,6 @@
 // A row of the result compares one of Hark's sides with the peer, for one
 // reconciler under one condition. It passes if Hark reaches the end state, logs
 // no false warning, and takes at most a tenth more time, requests and bytes.
-// Hark may also send one small request for each write whose response has no
-// version. These rules are in compare_test.go.
+// hark.Controller may also send one small request for each write whose response
+// has no version. These rules are in compare_test.go.
 package parity

@@ -142,6 +142,10 @@ func compareSides(t *testing.T, s *scenario, c condition) []comparison {
 		compared := comparison{hark: runOn(on), peer: peerOutcome, refusal: c.refusal}
 		if on.name == controllerSide {
 			compared.guaranteeCost = s.guaranteeCost
+		} else {
+			// The drop-ins leave a write without a version to the watch, so they get no
+			// extra request for it.
+			compared.hark.unversioned = 0
 		}
 		comparisons = append(comparisons, compared)
 	}

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	goruntime "runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -111,6 +112,7 @@ func TestInformer_catchesUpAfterAnOutage(t *testing.T) {
 		rig.Settle(2 * time.Minute)
 		contract.Expect(w, "[changed=2 new=2 recreated=2 same=1]", w.Cached())
 
+		// client-go delivers a streaming list in a random order (difference: order).
 		contract.Expect(w, "[add:new=2 changed=1>changed=2 delete:tombstone(default/gone,gone=1) "+
 			"recreated=1>recreated=2 same=1>same=1]", contract.Sorted(events.Take()))
 	})
@@ -149,6 +151,26 @@ func TestInformer_callsTheLastHandlerOfWatchErrorsAndRetries(t *testing.T) {
 			contract.Expect(w, "[] true", calls.Take(), w.Informer.HasSynced())
 		})
 	}
+}
+
+func TestWatchErrorHandler_learnsTheLastVersionFromItsReflector(t *testing.T) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
+		var versions contract.Record
+		rig.Must(w, w.Informer.SetWatchErrorHandler(func(r *cache.Reflector, _ error) {
+			versions.Add("%q", r.LastSyncResourceVersion())
+		}))
+		lift := w.Server.Inject(harktest.Fault{Code: 403})
+		w.Start()
+		contract.Expect(w, `[""]`, versions.Take())
+
+		lift()
+		rig.Settle(time.Minute)
+		w.Put("a=1")
+		rig.Settle(time.Second)
+		w.Server.Inject(harktest.Fault{Code: 403})
+		w.Server.CloseWatches()
+		contract.Expect(w, fmt.Sprintf(`["%d"]`, w.Server.Version()), versions.Take())
+	})
 }
 
 func TestInformer_asksAFakeOnlyForOneListAndOneWatch(t *testing.T) {
@@ -389,6 +411,23 @@ func TestIndexer_findsObjects(t *testing.T) {
 	})
 }
 
+// Some programs pick the first object of a list, and rely on getting to all of them.
+func TestIndexer_variesTheOrderOfAList(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped[:1], func(w *contract.World) {
+		w.Put("a=1", "b=1", "c=1")
+		w.Start()
+
+		ofAll, ofNamespace := map[string]bool{}, map[string]bool{}
+		for range 500 {
+			ofAll[contract.Show(w.Store.List()[0])] = true
+			found, err := w.Lister.ConfigMaps("default").List(labels.Everything())
+			rig.Must(w, err)
+			ofNamespace[found[0].Name] = true
+		}
+		contract.Expect(w, "3 3", len(ofAll), len(ofNamespace))
+	})
+}
+
 func TestIndexer_canBeFilledByATest(t *testing.T) {
 	for _, isRunning := range []bool{false, true} {
 		contract.OnEachClient(t, contract.Fakes[:1], func(w *contract.World) {
@@ -453,6 +492,34 @@ func TestTransform_seesEachObjectFirstAndOnce(t *testing.T) {
 		rig.Settle(contract.ResyncPeriod)
 		contract.Expect(w, "[add:a=1t a=1t>a=2t a=2t>a=2t] [a=2t]",
 			events.Take(), contract.ShowAll(w.Store.ByIndex("letter", "t")))
+	})
+}
+
+func TestTransform_seesTheObjectsOfAStreamingList(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped[:1], func(w *contract.World) {
+		w.Build("", nil, informers.WithTransform(contract.AppendT))
+		w.Put("a=1")
+		w.Start()
+		contract.Expect(w, w.Differs("transform-once", "[a=1tt]", "[a=1t]"), w.Cached())
+	})
+}
+
+func TestTransform_thatFailsForADeletion(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		var isBroken atomic.Bool
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
+			if isBroken.Load() {
+				return nil, errors.New("broken")
+			}
+			return obj, nil
+		}))
+		w.Put("a=1")
+		w.Start()
+
+		isBroken.Store(true)
+		w.Delete("a")
+		synctest.Wait()
+		contract.Expect(w, w.Differs("failed-transform", "[a=1]", "[]"), w.Cached())
 	})
 }
 

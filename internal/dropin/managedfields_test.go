@@ -23,11 +23,18 @@ func dropping(config *rest.Config) *rest.Config {
 	return config
 }
 
+// newTrackingWorld returns a World on Hark whose server records managedFields.
+func newTrackingWorld(t *testing.T, b contract.Backend) *contract.World {
+	w := contract.NewWorld(t, b, contract.Hark)
+	w.Server = harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: b.IsOld, TrackManagedFields: true})
+	reconnect(w, w.Server.Config())
+	return w
+}
+
 func createManaged(w *contract.World, config *rest.Config, name string) {
-	o := contract.Object(name)
-	o.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "test", Operation: metav1.ManagedFieldsOperationUpdate}}
-	must.Get(kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").
-		Create(w.Context(), o, metav1.CreateOptions{}))
+	created := must.Get(kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").
+		Create(w.Context(), contract.Object(name+"=1"), metav1.CreateOptions{FieldManager: "test"}))
+	rig.WantEqual(w.T, len(created.ManagedFields), 1)
 }
 
 // managedFieldsOf says for each cached object whether it has managedFields.
@@ -42,7 +49,7 @@ func managedFieldsOf(w *contract.World) map[string]bool {
 func TestInformer_dropsManagedFieldsIfItsClientWould(t *testing.T) {
 	for _, b := range contract.WithOwnWrites {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
+			w := newTrackingWorld(t, b)
 			whole := w.Config
 			w.Connect(dropping(whole))
 			w.Build("", nil)
@@ -60,7 +67,7 @@ func TestInformer_dropsManagedFieldsIfItsClientWould(t *testing.T) {
 
 func TestInformer_leavesAResponseWithoutManagedFieldsToTheWatch(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
+		w := newTrackingWorld(t, contract.WithOwnWrites[0])
 		w.Start()
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 

@@ -2,6 +2,7 @@ package dropin
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"unsafe"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/watch"
 )
@@ -74,7 +76,7 @@ func (i *SharedIndexInformer) Select(
 	}
 
 	if s == nil {
-		return i.core.Store().Select(terms, limit), nil
+		return i.selectInAnyOrder(terms, limit), nil
 	}
 
 	if labels.MatchesNothing(s.selector) {
@@ -88,7 +90,7 @@ func (i *SharedIndexInformer) Select(
 
 	// The label indexes only narrow the search. Each candidate must still be
 	// checked, so the limit cannot be left to the store.
-	candidates := i.core.Store().Select(terms, NoLimit)
+	candidates := i.selectInAnyOrder(terms, NoLimit)
 	found := candidates[:0]
 	for _, object := range candidates {
 		if limit > 0 && len(found) == limit {
@@ -99,6 +101,26 @@ func (i *SharedIndexInformer) Select(
 		}
 	}
 	return found, nil
+}
+
+// selectInAnyOrder is the store's Select, with an order that varies between calls,
+// as that of client-go's maps does. A program that takes only the first objects of
+// each list would otherwise never get to the others.
+func (i *SharedIndexInformer) selectInAnyOrder(terms []informer.Term, limit int) []*wire.Object {
+	// The store keeps larger sets in maps, so only a small one needs a shuffle.
+	atLeast := NoLimit
+	if limit != NoLimit {
+		atLeast = max(limit, store.MaxFew)
+	}
+	found := i.core.Store().Select(terms, atLeast)
+	if len(found) <= store.MaxFew {
+		rand.Shuffle(len(found), func(a, b int) { found[a], found[b] = found[b], found[a] })
+	}
+
+	if limit != NoLimit {
+		return found[:min(limit, len(found))]
+	}
+	return found
 }
 
 // Read returns the decoded value of an object, which the caller must not

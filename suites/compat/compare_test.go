@@ -50,9 +50,6 @@ type situation struct {
 	hopeless bool // client-go fails, or works only by luck
 	// allowStale is that of hark.Options. Without it Hark refuses a first list that may be old, which client-go takes.
 	allowStale bool
-	// listsOften allows the drop-in three times the requests. Hark lists after each watch if lists have no version, and the
-	// drop-in's watches end as often as client-go's.
-	listsOften bool
 	// random is set if random pauses decide the delays. One pair would compare luck. So 20
 	// clients of each side run, and the longest delays are compared.
 	random bool
@@ -100,7 +97,8 @@ type world struct {
 const (
 	// recoveryLimit is client-go's longest pause, without its jitter.
 	recoveryLimit = 30 * time.Second
-	// relistSpread is how long the drop-in may put off a list that waits for the rate limiter.
+	// relistSpread is how long the drop-in may put off a list that waits for the rate limiter
+	// (difference: retries).
 	relistSpread = 20 * time.Second
 	// retriesPerSecond is above the rate of Hark's shortest pause, 0.64 s.
 	retriesPerSecond = 2
@@ -211,11 +209,7 @@ func (w *world) judgeBeside(hark, oracle summary) {
 		w.t.Error("only client-go got and kept its Lease")
 	}
 	retries := int(retriesPerSecond * w.outage.Seconds())
-	factor := 2
-	if w.dropIn && w.listsOften {
-		factor = 3
-	}
-	if hark.requests > factor*oracle.requests+retries {
+	if hark.requests > 2*oracle.requests+retries {
 		w.t.Errorf("Hark sent %d requests, client-go %d", hark.requests, oracle.requests)
 	}
 }

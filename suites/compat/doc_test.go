@@ -23,7 +23,7 @@
 // situations in virtual time compare how fast both sides recover.
 //
 // Without -short, the situations in virtual time also run with the drop-in informer in place of the Controller. Its log is
-// not checked, and it may send three times the requests to a server whose lists have no version.
+// not checked (difference: logs).
 //
 // "go test" runs the situations in virtual time. "make compat" adds those with real servers and
 // proxies: see run.sh.

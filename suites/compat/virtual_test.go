@@ -146,7 +146,7 @@ func emptyList(items string) bend {
 
 // APIs that are not stored in etcd.
 var aggregatedRows = []situation{
-	{name: "aggregated: a list without a version", listsOften: true, healthy: true, server: old, bend: listVersion(""), play: changes(6, time.Hour)},
+	{name: "aggregated: a list without a version", healthy: true, server: old, bend: listVersion(""), play: changes(6, time.Hour)},
 	{name: "aggregated: a list of version 0", healthy: true, server: old, bend: listVersion("0")},
 	{name: "aggregated: no versions at all", healthy: true, server: old, bend: listVersion("").then(objectVersion(""))},
 	{name: "aggregated: all objects have version 1", healthy: true, server: old, bend: listVersion("").then(objectVersion("1"))},

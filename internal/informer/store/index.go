@@ -263,14 +263,14 @@ func (w *Writer) RemoveIndex(name string) {
 
 // recordSet is a set of records. Most values of an index have few objects, for
 // which a slice takes less memory than a map. So the set begins as a slice, and
-// becomes a map when it outgrows maxFew. At most one of the fields is set.
+// becomes a map when it outgrows MaxFew. At most one of the fields is set.
 type recordSet struct {
-	few  []*record // up to maxFew
+	few  []*record // up to MaxFew
 	many map[*record]struct{}
 }
 
-// maxFew is the size above which a recordSet uses a map.
-const maxFew = 64
+// MaxFew is the size above which a recordSet uses a map.
+const MaxFew = 64
 
 func (s recordSet) len() int { return len(s.few) + len(s.many) }
 
@@ -292,7 +292,7 @@ func (s *recordSet) add(r *record) {
 	switch {
 	case s.many != nil:
 		s.many[r] = struct{}{}
-	case len(s.few) < maxFew:
+	case len(s.few) < MaxFew:
 		s.few = append(s.few, r)
 	default:
 		s.many = map[*record]struct{}{r: {}}

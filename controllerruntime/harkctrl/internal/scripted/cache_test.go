@@ -123,8 +123,7 @@ var steps = []struct {
 	{"relist, half done", func(w *world, pod string) {
 		w.put(pod)
 		w.locked(func() { w.truncated = true })
-		w.send("ERROR", expired)
-		w.skip() // Hark retries a list that has broken off without reporting it
+		w.expire()
 		w.locked(func() { w.truncated = false })
 		w.expire()
 	}},

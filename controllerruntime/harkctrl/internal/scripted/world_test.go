@@ -176,9 +176,9 @@ type world struct {
 	watch     *io.PipeWriter
 	forbidden bool
 	truncated bool            // lists break off
-	failures  map[string]bool // their number depends on jitter
+	failures  map[string]bool // without their number (difference: retries)
 	watches   map[string]bool
-	calls     map[string][]any
+	calls     map[string][]any // those for each handler and key, and each handler's order
 }
 
 // run starts a cache with the pod "a", plays a history and returns what was seen.
@@ -249,8 +249,8 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	query := r.URL.Query()
 
-	// Each reflector decides how often it lists and watches, so only the set of
-	// distinct watch requests is compared.
+	// Only the set of distinct watch requests is compared (difference: retries), and
+	// not the options of lists (difference: list-options).
 	if query.Has("watch") {
 		w.watches[fmt.Sprint(r.URL.Path, query["labelSelector"], query["fieldSelector"],
 			query["allowWatchBookmarks"], r.Header)] = true
@@ -384,19 +384,34 @@ func (w *world) expire() {
 	w.settle()
 }
 
-// handler records its calls.
+// handler records its calls, and their order as far as client-go has one. That
+// takes the objects from a map for a streaming list, a late handler, a resync and
+// the deletions of a relist (difference: order).
 func (w *world) handler(name string) toolscache.ResourceEventHandler {
-	record := func(obj any, more any) {
-		key := name + " " + must.Get(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
+	record := func(verb string, isOrdered bool, obj any, more any) {
+		key := must.Get(toolscache.DeletionHandlingMetaNamespaceKeyFunc(obj))
+		if isOrdered {
+			verb += " " + key
+		}
 		w.locked(func() {
-			w.calls[key] = append(w.calls[key], snapshot(obj), snapshot(more))
+			w.calls[name] = append(w.calls[name], verb)
+			w.calls[name+" "+key] = append(w.calls[name+" "+key], snapshot(obj), snapshot(more))
 		})
 	}
 
 	return toolscache.ResourceEventHandlerDetailedFuncs{
-		AddFunc:    func(obj any, initial bool) { record(obj, initial) },
-		UpdateFunc: func(old, obj any) { record(obj, old) },
-		DeleteFunc: func(obj any) { record(obj, nil) },
+		AddFunc: func(obj any, initial bool) { record("store", !w.streaming && !initial, obj, initial) },
+		UpdateFunc: func(old, obj any) {
+			if old == obj {
+				record("resync", false, obj, old)
+			} else {
+				record("store", !w.streaming, obj, old)
+			}
+		},
+		DeleteFunc: func(obj any) {
+			_, isFromList := obj.(toolscache.DeletedFinalStateUnknown)
+			record("delete", !isFromList, obj, nil)
+		},
 	}
 }
 
@@ -423,7 +438,7 @@ func (w *world) see(values ...any) {
 	}
 }
 
-// seeAll is like see for a list, whose order does not matter.
+// seeAll is like see for a list, which has no order (difference: order).
 func (w *world) seeAll(items []any, err error) {
 	byKey := map[string]any{}
 	for _, item := range items {
@@ -460,13 +475,6 @@ func (w *world) list(opts ...client.ListOption) {
 func (w *world) stored(name string) client.Object {
 	obj, _, _ := w.informer.GetStore().GetByKey("n/" + name)
 	return obj.(client.Object)
-}
-
-// skip is like settle, but records no errors and reads. It is for a time in which these are meant to differ.
-func (w *world) skip() {
-	time.Sleep(3 * time.Minute)
-	synctest.Wait()
-	w.locked(func() { clear(w.failures) })
 }
 
 // settle waits for several of client-go's longest backoffs. Then it records calls, errors and reads.

@@ -34,7 +34,7 @@ import (
 // The ways to run the controllers.
 const (
 	ClientGo = "client-go"
-	Hark     = "hark"      // with clientgo.Use
+	Hark     = "hark"      // with clientgo.Use and clientgo.ReadYourWrites
 	HarkList = "hark-list" // also with clientgo.List behind the lister of pods
 )
 

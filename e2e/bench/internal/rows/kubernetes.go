@@ -27,8 +27,8 @@ func kubernetesGroup(s Scale) Group {
 	}
 
 	peer := side{rollouts.ClientGo, "Kubernetes' controllers on client-go"}
-	unchanged := side{rollouts.Hark, "on `clientgo`, unchanged"}
-	withList := side{rollouts.HarkList, "with `clientgo.List`"}
+	unchanged := side{rollouts.Hark, "on `clientgo` with `ReadYourWrites`"}
+	withList := side{rollouts.HarkList, "with `ReadYourWrites` and `clientgo.List`"}
 
 	heap := value{rollouts.Heap, fmt.Sprintf("Heap during rollouts, with %d pods", pods.Count)}
 	rss := value{rollouts.PeakRSS, "Peak RSS through the start and the rollouts"}
