@@ -23,6 +23,32 @@ func TestUndocumentedUses_nameTestsThatExist(t *testing.T) {
 	}
 }
 
+var namedDifference = regexp.MustCompile(`(?:Differs\("|\bdifference: )([a-z-]+)(?:"|\)|\n)`)
+
+// A comparison of a drop-in with its peer may allow only what users can look up.
+func TestDifferences_includeAllThatTestsAllow(t *testing.T) {
+	enterRoot(t)
+	const page = "docs/reference/differences.md"
+	list := readFile(t, page)
+
+	allowances := 0
+	must(t, walkSources(".", func(file string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(file, "_test.go") {
+			return err
+		}
+		for _, m := range namedDifference.FindAllStringSubmatch(readFile(t, file), -1) {
+			allowances++
+			if !strings.Contains(list, "\n| `"+m[1]+"` |") {
+				t.Errorf("%s allows the difference %q, which %s lacks", file, m[1], page)
+			}
+		}
+		return nil
+	}))
+	if allowances == 0 {
+		t.Error("no test names a difference")
+	}
+}
+
 // TestGuarantees_nameTestsThatExist checks contributing/guarantees.md.
 func TestGuarantees_nameTestsThatExist(t *testing.T) {
 	enterRoot(t)
