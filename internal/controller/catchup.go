@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer"
@@ -13,7 +14,7 @@ import (
 // leader that trusted them could undo its predecessor's work, or take living
 // objects for deleted. So after acquiring a Lease, the controller brings its
 // caches up to date before it reconciles anything. That is a catch-up, and
-// Term.begin starts one for each term, the period in which this process holds
+// beginTerm starts one for each term, the period in which this process holds
 // the Lease of a shard.
 //
 // Informer.CatchUp does not wait for a watch that keeps failing, or whose list
@@ -47,11 +48,20 @@ import (
 // lost. That does not hold if a divided cache watches single namespaces, because
 // their lists end with the Lease. docs/guide/replicas.md names that limitation.
 
-// catchUpTimes records the timing of catch-ups, so that catchUpHasStalled can
-// tell a slow one from one that hangs. The catch-ups of all shards share one
-// value, because readiness is reported for the controller as a whole.
-// Controller.mu guards it.
-type catchUpTimes struct {
+// catchUps runs the catch-ups of a controller, and records their timing, so that
+// hasStalled can tell a slow one from one that hangs. The catch-ups of all shards
+// share that record, because readiness is reported for the controller as a whole.
+type catchUps struct {
+	sources   *sourceSet
+	scheduler *scheduler
+	scope     *scopeFollower
+	isSharded bool
+
+	// running has the goroutines of start and startRefresh.
+	running sync.WaitGroup
+
+	// mu guards the fields below. No lock is taken under it.
+	mu sync.Mutex
 	// starts holds the start of each running catch-up, the oldest first.
 	starts []time.Time
 	// lastDuration is how long the last finished catch-up took, except that step 4
@@ -62,26 +72,27 @@ type catchUpTimes struct {
 	informersDone time.Time
 }
 
-// limit returns how long a catch-up may run before it is overdue.
-func (t *catchUpTimes) limit() time.Duration {
-	return max(failingLimit, 2*t.lastDuration)
+// limit returns how long a catch-up may run before it is overdue. The caller
+// holds mu.
+func (c *catchUps) limit() time.Duration {
+	return max(failingLimit, 2*c.lastDuration)
 }
 
-// startCatchUp runs a catch-up in the background, and returns a channel that is
+// start runs a catch-up in the background, and returns a channel that is
 // closed when the term may open.
 //
 // A catch-up fails only if ctx ends or an informer stops, which happens at a
 // shutdown. The channel then stays open, so the caller must also wait for
 // Controller.stopping.
-func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
+func (c *catchUps) start(ctx context.Context) <-chan struct{} {
 	start := time.Now()
 	c.mu.Lock()
-	c.catchUps.starts = append(c.catchUps.starts, start)
-	limit := c.catchUps.limit()
+	c.starts = append(c.starts, start)
+	limit := c.limit()
 	c.mu.Unlock()
 
 	ready := make(chan struct{})
-	c.background.Go(func() {
+	c.running.Go(func() {
 		err := c.prepareCachesForTerm(ctx)
 		termWaited := time.Since(start)
 		if err == nil {
@@ -90,7 +101,7 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 			// The catch-up counts as running until every source has caught up, even
 			// if the Lease is lost meanwhile, so that a process whose requests hang
 			// stays unready. The wait fails only at a shutdown.
-			_ = waitCaughtUp(ctx, c.distinctSources())
+			_ = waitCaughtUp(ctx, c.sources.distinct())
 		}
 
 		// Step 4 must count, or a slow secondary source would be overdue in every
@@ -98,7 +109,7 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 		// of that must not hide the next hang for two. So in one catch-up, it can
 		// at most double the limit.
 		cappedTotal := min(time.Since(start), limit)
-		c.endCatchUp(start, max(termWaited, cappedTotal))
+		c.end(start, max(termWaited, cappedTotal))
 	})
 	return ready
 }
@@ -106,11 +117,11 @@ func (c *Controller) startCatchUp(ctx context.Context) <-chan struct{} {
 // prepareCachesForTerm does steps 1 to 3 of a catch-up: it brings the informers
 // up to date, and waits until the keys of the changed primary objects are
 // queued.
-func (c *Controller) prepareCachesForTerm(ctx context.Context) error {
-	err := c.refreshSources(ctx, c.distinctSources(), c.catchUpMethod())
+func (c *catchUps) prepareCachesForTerm(ctx context.Context) error {
+	err := c.refreshSources(ctx, c.sources.distinct(), c.method())
 
 	c.mu.Lock()
-	c.catchUps.informersDone = time.Now()
+	c.informersDone = time.Now()
 	c.mu.Unlock()
 	if err != nil {
 		return err
@@ -119,42 +130,41 @@ func (c *Controller) prepareCachesForTerm(ctx context.Context) error {
 	// Queue the keys of the missed changes, and of the namespaces that have
 	// entered the caches, before the term opens. If they were queued later, they
 	// would be reconciled a second time.
-	c.flushScopeChanges(ctx)
-	return flushHandlers(ctx, c.primarySources())
+	c.scope.flush(ctx)
+	return flushHandlers(ctx, c.sources.primaries())
 }
 
-// CatchUp is the catch-up for a leader's work other than reconciles. Afterwards
-// each cache is current, or refuses reads until it is.
-func (c *Controller) CatchUp(ctx context.Context) {
+// runForOtherWork is Controller.CatchUp.
+func (c *catchUps) runForOtherWork(ctx context.Context) {
 	// These calls fail only if ctx has ended, or an informer is not running.
-	catchUp := c.catchUpMethod()
-	_ = forEachSource(c.distinctSources(), func(s *Source) error { return catchUp(s.Informer, ctx) })
+	catchUp := c.method()
+	_ = forEachSource(c.sources.distinct(), func(s *Source) error { return catchUp(s.Informer, ctx) })
 
 	// Unlike a reconcile, such work may not need the primary sources at all. So it
 	// waits for a slow one, but not for as long as one fails.
 	ctx, cancel := context.WithTimeout(ctx, failingLimit)
 	defer cancel()
-	_ = waitCaughtUp(ctx, c.primarySources())
+	_ = waitCaughtUp(ctx, c.sources.primaries())
 }
 
-// catchUpMethod returns the method of an informer that does step 1 of a catch-up.
-func (c *Controller) catchUpMethod() func(*informer.Informer, context.Context) error {
-	if isSharded := len(c.grants) > 1; isSharded {
+// method returns the method of an informer that does step 1 of a catch-up.
+func (c *catchUps) method() func(*informer.Informer, context.Context) error {
+	if c.isSharded {
 		// Further shards may follow in a moment, and can share the same requests.
 		return (*informer.Informer).CatchUpTogether
 	}
 	return (*informer.Informer).CatchUp
 }
 
-// endCatchUp records the end of the catch-up that began at start. duration
-// becomes catchUpTimes.lastDuration.
-func (c *Controller) endCatchUp(start time.Time, duration time.Duration) {
+// end records the end of the catch-up that began at start. duration
+// becomes lastDuration.
+func (c *catchUps) end(start time.Time, duration time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	at := slices.Index(c.catchUps.starts, start)
-	c.catchUps.starts = slices.Delete(c.catchUps.starts, at, at+1)
-	c.catchUps.lastDuration = duration
+	at := slices.Index(c.starts, start)
+	c.starts = slices.Delete(c.starts, at, at+1)
+	c.lastDuration = duration
 }
 
 // refreshSources does steps 1 and 2 of a catch-up. It calls refresh, which is
@@ -162,14 +172,14 @@ func (c *Controller) endCatchUp(start time.Time, duration time.Duration) {
 // sources. It then waits for all primary sources, whether or not they are among
 // the given ones. A secondary source that keeps failing is left stale, which
 // delays only the reconciles that read it.
-func (c *Controller) refreshSources(
+func (c *catchUps) refreshSources(
 	ctx context.Context, sources []*Source, refresh func(*informer.Informer, context.Context) error,
 ) error {
 	err := forEachSource(sources, func(s *Source) error { return refresh(s.Informer, ctx) })
 	if err != nil {
 		return err
 	}
-	return waitCaughtUp(ctx, c.primarySources())
+	return waitCaughtUp(ctx, c.sources.primaries())
 }
 
 // waitCaughtUp calls Informer.WaitCaughtUp for each source. That waits for a
@@ -179,37 +189,37 @@ func waitCaughtUp(ctx context.Context, sources []*Source) error {
 	return forEachSource(sources, func(s *Source) error { return s.Informer.WaitCaughtUp(ctx) })
 }
 
-// catchUpHasStalled reports whether a catch-up takes so long that this process
+// hasStalled reports whether a catch-up takes so long that this process
 // should leave the Leases to others.
-func (c *Controller) catchUpHasStalled() bool {
-	if !c.catchUpIsOverdue() {
+func (c *catchUps) hasStalled() bool {
+	if !c.isOverdue() {
 		return false
 	}
 
 	// Progress is a reason to keep working, or to take a Lease that nobody holds. It
 	// is no reason for a standby to become ready: see the second rule above.
-	othersDoAllWork := !c.holdsLease() && !c.hasVacantLease()
+	othersDoAllWork := !c.scheduler.holdsLease() && !c.scheduler.hasVacantLease()
 	if othersDoAllWork {
 		return true
 	}
-	return !c.catchUpIsMakingProgress()
+	return !c.isMakingProgress()
 }
 
-// catchUpIsOverdue reports whether the oldest running catch-up has reached the
+// isOverdue reports whether the oldest running catch-up has reached the
 // limit.
-func (c *Controller) catchUpIsOverdue() bool {
+func (c *catchUps) isOverdue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	starts := c.catchUps.starts
-	return len(starts) > 0 && time.Since(starts[0]) >= c.catchUps.limit()
+	starts := c.starts
+	return len(starts) > 0 && time.Since(starts[0]) >= c.limit()
 }
 
-// catchUpIsMakingProgress reports whether, within the last failingLimit, a
+// isMakingProgress reports whether, within the last failingLimit, a
 // catch-up has got past step 2 or a list has made progress.
-func (c *Controller) catchUpIsMakingProgress() bool {
+func (c *catchUps) isMakingProgress() bool {
 	c.mu.Lock()
-	informersDone := c.catchUps.informersDone
+	informersDone := c.informersDone
 	c.mu.Unlock()
 
 	// A long list may have used up the limit, and the handlers still need time
@@ -218,15 +228,15 @@ func (c *Controller) catchUpIsMakingProgress() bool {
 		return true
 	}
 
-	return slices.ContainsFunc(c.distinctSources(), func(s *Source) bool {
-		return slices.ContainsFunc(s.Informer.Watches(), isMakingProgress)
+	return slices.ContainsFunc(c.sources.distinct(), func(s *Source) bool {
+		return slices.ContainsFunc(s.Informer.Watches(), listIsMakingProgress)
 	})
 }
 
-// isMakingProgress reports whether a running list has delivered objects lately,
+// listIsMakingProgress reports whether a running list has delivered objects lately,
 // or a list has just ended. Lists that queue in the client's rate limiter show
 // their progress only by ending one after the other.
-func isMakingProgress(w informer.WatchStatus) bool {
+func listIsMakingProgress(w informer.WatchStatus) bool {
 	switch w.Phase {
 	case reflector.PhaseStreaming, reflector.PhaseListing:
 		return time.Since(w.LastEvent) < failingLimit
@@ -234,4 +244,16 @@ func isMakingProgress(w informer.WatchStatus) bool {
 		return w.Reason == nil && time.Since(w.Since) < failingLimit
 	}
 	return false
+}
+
+// startRefresh calls refreshSources in the background. It returns a channel
+// that is closed if that succeeds. It fails only at a shutdown.
+func (c *catchUps) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
+	refreshed := make(chan struct{})
+	c.running.Go(func() {
+		if c.refreshSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
+			close(refreshed)
+		}
+	})
+	return refreshed
 }

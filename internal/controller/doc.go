@@ -55,7 +55,7 @@
 // queues every key. So the end of a term makes its keys idle. The exception is
 // a stop of the controller, after which the keys keep their states so that the
 // last status can show them. A key whose namespace is not in the stores becomes
-// idle too, and is queued when the namespace is there: see scope.go. A layer
+// idle too, and is queued when the namespace is there: see part.go. A layer
 // can make one key idle by Forget, or end its backoff by ResetTries.
 //
 // # The states of a term
@@ -84,22 +84,26 @@
 //   - A term queues every key. With a Lease it first makes every source
 //     current: see catchup.go.
 //
-// # Files
+// # Who owns which state
 //
-//   - controller.go and options.go contain the life cycle.
-//   - source.go and events.go turn events into keys, which enqueue.go queues.
-//   - listed.go, requeueall.go, mappingretry.go, waits.go and outage.go queue
-//     keys without an event.
-//   - scope.go, remap.go, references.go and shards.go follow the namespaces
-//     that enter and leave the caches.
-//   - term.go, grant.go, catchup.go and finish.go open and close the gate.
-//   - reconcile.go runs one key, and forms.go keeps its reads as new as its
-//     events. keys.go inspects and resets the state of a key.
-//   - readiness.go tells the Elector whether this process should have Leases.
-//   - observers.go, causes.go, loops.go, fights.go, ongoing.go and status.go
-//     only report. No decision of the controller depends on them.
+// Each state has one owner. An owner calls only those below it, and none of them
+// knows the Controller.
 //
-// Controller.mu guards the terms. Under it the controller takes only the locks
-// of its queues, its pool, its notes for observers, loops and RequeueAll, a
-// scope, and the Elector. None of them calls back.
+//	Controller       the life cycle, the loop of the terms (lead.go), and the
+//	                 steps of a worker (reconcile.go). It has no lock.
+//	readiness        whether this process should have Leases
+//	catchUps         making the caches current for a new term
+//	scopeFollower    the namespaces that enter and leave the caches
+//	mapper           events → keys; failed mappings, and rounds that queue all keys
+//	scheduler        the queue, the state of the terms, and the keystate.Table
+//	keystate.Table   one record for each key that is not idle. It has no lock or clock.
+//	sourceSet        the sources
+//	report.Reporter  what observers and the log are told. It decides nothing.
+//
+// # Goroutines
+//
+// Each worker is a goroutine, and so is the event handler of each source. One for
+// each shard runs its terms, one follows the scope, the mapper has four, and one
+// serves each channel that keys wait for. With Options.Replicas, two more report
+// readiness and leave the Elector, and a new term starts one for each informer.
 package controller

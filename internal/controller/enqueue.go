@@ -3,6 +3,7 @@ package controller
 import (
 	"time"
 
+	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
@@ -16,42 +17,38 @@ import (
 // not lead or is about to give up.
 var ErrNotWorking = telemetry.ErrNotWorking
 
-// Enqueue requests a reconcile of a key, now or after a delay. The cause tells
-// observers why; the zero cause tells them nothing. Enqueue returns
-// ErrNotWorking if the key has no term, or its term is closing.
-func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
+// enqueue is Controller.Enqueue.
+func (s *scheduler) enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	// Options.Lane chooses the group with which the key shares its turns in the
 	// queue. It is the user's code, so it is called before the lock is taken.
-	if o.Lane == "" && c.options.Lane != nil {
-		o.Lane = c.options.Lane(k)
+	if o.Lane == "" && s.options.Lane != nil {
+		o.Lane = s.options.Lane(k)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.enqueueLocked(k, cause, o)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.enqueueLocked(k, cause, o)
 }
 
-// enqueueLocked is Enqueue for a caller that holds mu and has chosen the lane.
-func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
-	t := c.termOf(k)
+// enqueueLocked is enqueue for a caller that holds mu and has chosen the lane.
+func (s *scheduler) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
+	t := s.termOf(k)
 	if t == nil {
 		return ErrNotWorking
 	}
 
-	c.observers.noteCause(k, cause)
-	if o.Author != workqueue.Other {
-		c.loops.noteCause(k, cause)
+	s.reporter.Queued(k, cause, o.Author)
 
-		// A reconcile that changed another object than its own has made progress,
-		// so the queue lets that change end a backoff. cause.Kind is nil if the
-		// cause refers to no object.
-		if cause.Kind != nil && k != changedKey(cause) {
-			o.Author = workqueue.SelfOnChild
-		}
+	// A reconcile that changed another object than its own has made progress, so
+	// the queue lets that change end a backoff. cause.Kind is nil if the cause
+	// refers to no object.
+	isOwnChange := o.Author != workqueue.Other && cause.Kind != nil
+	if isOwnChange && k != report.ChangedKey(cause) {
+		o.Author = workqueue.SelfOnChild
 	}
 
 	// The queue never runs a parked key for a change that is certainly its own.
 	if o.Author != workqueue.Self {
-		c.noteWakeUp(k)
+		s.keys.Wake(k)
 	}
 
 	// Until the term opens, a key that is due is kept by the term instead
@@ -59,7 +56,7 @@ func (c *Controller) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.Add
 	if t.state == catchingUp && isDueNow(o) {
 		t.deferKey(k, o)
 	} else {
-		c.queue.AddWith(k, o)
+		s.queue.AddWith(k, o)
 	}
 
 	// The key was kept, because Term.Finish may still run it. The caller cannot
@@ -76,20 +73,16 @@ func isDueNow(o workqueue.AddOptions) bool {
 	return o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 }
 
-// enqueueOrDrop is Enqueue for a caller that need not know whether the key was
+// enqueueOrDrop is enqueue for a caller that need not know whether the key was
 // accepted, because the next term queues every key anyway.
-func (c *Controller) enqueueOrDrop(k Key, cause telemetry.Cause, o workqueue.AddOptions) {
-	_ = c.Enqueue(k, cause, o)
+func (s *scheduler) enqueueOrDrop(k Key, cause telemetry.Cause, o workqueue.AddOptions) {
+	_ = s.enqueue(k, cause, o)
 }
 
-// EnqueueChange requests a reconcile because an object has changed. It also
-// passes the change to DetectFight, so the caller must hold no lock. batch is
-// the result of BatchOf, or "".
-func (c *Controller) EnqueueChange(
-	k Key, cause telemetry.Cause, author workqueue.Author, batch string,
-) {
-	c.enqueueOrDrop(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
-	c.DetectFight(k, cause, author)
+// enqueueChange is Controller.EnqueueChange.
+func (s *scheduler) enqueueChange(k Key, cause telemetry.Cause, author workqueue.Author, batch string) {
+	s.enqueueOrDrop(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
+	s.reporter.DetectFight(k, cause, author)
 }
 
 // maxUnbatchedKeys is how many keys an event may have before they form a batch.

@@ -60,29 +60,3 @@ func (g *grant) ending() <-chan struct{} {
 	}
 	return g.lease.Ending()
 }
-
-// lead passes a Lease from the Elector to runShard, and blocks until the term
-// is done with it, because the Elector may release the Lease as soon as lead
-// returns.
-func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
-	ctx, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(election.ErrHandedOver)
-
-	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
-	select {
-	case c.grants[lease.Shard] <- g:
-		<-g.done
-	case <-c.stopping:
-	}
-}
-
-// awaitEndOfGrant waits for a stop, a hand-over or the loss of the Lease. It
-// returns false for the loss.
-func (c *Controller) awaitEndOfGrant(g *grant) (isClean bool) {
-	select {
-	case <-g.ending():
-	case <-c.stopping:
-	case <-g.ctx.Done():
-	}
-	return g.ctx.Err() == nil
-}

@@ -35,21 +35,21 @@ type listedObject struct {
 
 // enqueueObjects queues the keys of the primary objects for which wanted
 // returns true.
-func (c *Controller) enqueueObjects(wanted func(Key) bool, reason telemetry.Reason) {
+func (m *mapper) enqueueObjects(wanted func(Key) bool, reason telemetry.Reason) {
 	var all []listedObject
-	for _, s := range c.primarySources() {
+	for _, s := range m.sources.primaries() {
 		for object := range s.Informer.Store().All() {
 			if wanted(s.keyOf(object.Key())) {
 				all = append(all, listedObject{source: s, object: object})
 			}
 		}
 	}
-	c.enqueueListed(all, reason)
+	m.enqueueListed(all, reason)
 }
 
 // enqueueListed queues the keys of some objects, in the order of
 // CompareNewestFirst, by which it sorts the slice.
-func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) {
+func (m *mapper) enqueueListed(all []listedObject, reason telemetry.Reason) {
 	slices.SortFunc(all, func(a, b listedObject) int {
 		return CompareNewestFirst(a.object, b.object)
 	})
@@ -68,8 +68,8 @@ func (c *Controller) enqueueListed(all []listedObject, reason telemetry.Reason) 
 		// The reconcile may read the object through another informer of its kind,
 		// which must not show an older state than this one.
 		k := s.keyOf(e.Key)
-		c.expectInOtherForms(s, e, k)
-		c.enqueueOrDrop(k, cause, ListedOptions(listed.object))
+		m.expectInOtherForms(s, e, k)
+		m.scheduler.enqueueOrDrop(k, cause, ListedOptions(listed.object))
 	}
 }
 
@@ -103,11 +103,11 @@ func CompareNewestFirst(a, b *wire.Object) int {
 // enqueueMappedKeys maps all objects of the secondary sources, and queues the
 // wanted keys that have no object. Such a key may name an object that Reconcile
 // is to create. It returns early if ctx ends or the controller stops.
-func (c *Controller) enqueueMappedKeys(
+func (m *mapper) enqueueMappedKeys(
 	ctx context.Context, wanted func(Key) bool, reason telemetry.Reason,
 ) {
-	lacksObject := func(k Key) bool { return wanted(k) && c.Object(k) == nil }
-	for _, s := range c.allSources() {
+	lacksObject := func(k Key) bool { return wanted(k) && m.sources.object(k) == nil }
+	for _, s := range m.sources.all() {
 		if s.Primary || s.Map == nil {
 			continue
 		}
@@ -115,14 +115,14 @@ func (c *Controller) enqueueMappedKeys(
 		var firstErr error
 		failures := 0
 		for object := range s.Informer.Store().All() {
-			if ctx.Err() != nil || chans.IsClosed(c.stopping) {
+			if ctx.Err() != nil || chans.IsClosed(m.stopping) {
 				return
 			}
 
 			// A mapping is not at fault if the namespace of its object is incomplete.
 			// If that namespace is entering the caches, remap repeats the mapping
 			// when it has arrived.
-			err := c.enqueueKeysOf(s, object, reason, lacksObject)
+			err := m.enqueueKeysOf(s, object, reason, lacksObject)
 			if err != nil && !isIncompleteNamespace(object.Key().Namespace, err) {
 				firstErr = cmp.Or(firstErr, err)
 				failures++
@@ -136,8 +136,38 @@ func (c *Controller) enqueueMappedKeys(
 			firstErr = fmt.Errorf("%w (and %d more)", firstErr, failures-1)
 		}
 		if firstErr != nil {
-			c.options.OnProblem(mappingFailed, firstErr)
+			m.options.OnProblem(mappingFailed, firstErr)
 		}
+	}
+}
+
+// mapForNewTerm has the objects of the secondary sources mapped to the keys of a
+// shard whose term has begun. It does not wait for that.
+func (m *mapper) mapForNewTerm(shard int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.unmapped[shard] = true
+	chans.TrySignal(m.hasUnmapped)
+}
+
+// enqueueMappedKeysOfNewTerms calls enqueueMappedKeys for the terms that have
+// begun, until ctx ends. Each call maps every secondary object, so the terms
+// that begin at about the same time share one call.
+func (m *mapper) enqueueMappedKeysOfNewTerms(ctx context.Context) {
+	for {
+		select {
+		case <-m.hasUnmapped:
+		case <-ctx.Done():
+			return
+		}
+
+		m.mu.Lock()
+		shards := m.unmapped
+		m.unmapped = map[int]bool{}
+		m.mu.Unlock()
+
+		isInShards := func(k Key) bool { return shards[m.scheduler.shardOf(k)] }
+		m.enqueueMappedKeys(ctx, isInShards, telemetry.ReasonTakeover)
 	}
 }
 
@@ -145,21 +175,21 @@ func (c *Controller) enqueueMappedKeys(
 // which wanted returns true as routine work. reason is shown to observers. It
 // returns the error of the mapping, which may still have returned some keys. A
 // mapping that fails is retried later.
-func (c *Controller) enqueueKeysOf(
+func (m *mapper) enqueueKeysOf(
 	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
 ) error {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)
-	keys, err := c.mapEvent(s, kind, e)
+	keys, err := m.mapEvent(s, kind, e)
 
 	cause := telemetry.CauseOf(kind, e)
 	cause.Reason = reason
 	for _, k := range keys {
 		if wanted(k) {
-			c.enqueueOrDrop(k, cause, routine)
+			m.scheduler.enqueueOrDrop(k, cause, routine)
 		}
 	}
-	c.noteMapping(s, e.Key, wanted, keys, err)
+	m.noteMapping(s, e.Key, wanted, keys, err)
 	return err
 }
 

@@ -27,7 +27,7 @@ type mappedObject struct {
 type keyHandling uint8
 
 const (
-	// keyNotHandled is the state of all keys that Controller.handledKeys lacks.
+	// keyNotHandled is the state of all keys that mapper.handledKeys lacks.
 	keyNotHandled keyHandling = iota
 
 	// keyHadObject means that a failed call has returned the key while it had an
@@ -44,7 +44,7 @@ const (
 // noteMapping records the result of a mapping, and schedules a retry if err is
 // not nil. wanted selects the keys that needed a reconcile, of which the caller
 // has queued those that the mapping returned.
-func (c *Controller) noteMapping(
+func (m *mapper) noteMapping(
 	s *Source, objectKey watch.Key, wanted func(Key) bool, keys []Key, err error,
 ) {
 	hasFailed := err != nil
@@ -54,25 +54,25 @@ func (c *Controller) noteMapping(
 	}
 
 	// A success matters only before a retry, which must not queue its keys again.
-	earlier, isRetried := c.handledKeysOf(mappedObject{source: s, key: objectKey})
+	earlier, isRetried := m.handledKeysOf(mappedObject{source: s, key: objectKey})
 	if !hasFailed && !isRetried {
 		return
 	}
 
 	// The key's strings may point into the object, which must not be kept alive.
 	o := mappedObject{source: s, key: objectKey.Clone()}
-	handled := c.mergeHandledKeys(earlier, wanted, keys, hasFailed)
+	handled := m.mergeHandledKeys(earlier, wanted, keys, hasFailed)
 	if hasFailed {
-		c.scheduleRetry(o, handled)
+		m.scheduleRetry(o, handled)
 	} else {
-		c.updateRetry(o, handled)
+		m.updateRetry(o, handled)
 	}
 }
 
 // mergeHandledKeys returns the keys that are handled after a call of a mapping.
 // earlier holds those that were handled before it, and is not modified. wanted
 // and keys are as for noteMapping.
-func (c *Controller) mergeHandledKeys(
+func (m *mapper) mergeHandledKeys(
 	earlier map[Key]keyHandling, wanted func(Key) bool, keys []Key, hasFailed bool,
 ) map[Key]keyHandling {
 	// The keys that earlier calls have queued still count, unless they are wanted
@@ -87,7 +87,7 @@ func (c *Controller) mergeHandledKeys(
 	// Add the keys that this call has returned.
 	for _, k := range keys {
 		switch {
-		case c.Object(k) != nil:
+		case m.sources.object(k) != nil:
 			// After a success, keeping these keys would only cost memory, because
 			// the retry skips a key that has an object.
 			if hasFailed {
@@ -101,52 +101,52 @@ func (c *Controller) mergeHandledKeys(
 	}
 
 	// The workers drop a key whose namespace is not in the stores.
-	maps.DeleteFunc(handled, func(k Key, _ keyHandling) bool { return !c.HasNamespace(k) })
+	maps.DeleteFunc(handled, func(k Key, _ keyHandling) bool { return !m.sources.hasNamespace(k) })
 	return handled
 }
 
 // scheduleRetry has an object mapped again after its backoff. That retry leaves
 // the handled keys alone.
-func (c *Controller) scheduleRetry(o mappedObject, handled map[Key]keyHandling) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.failedMappings.AddRateLimited(o)
-	c.handledKeys[o] = handled
+func (m *mapper) scheduleRetry(o mappedObject, handled map[Key]keyHandling) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.failedMappings.AddRateLimited(o)
+	m.handledKeys[o] = handled
 }
 
 // updateRetry replaces the handled keys of an object that waits for a retry.
-func (c *Controller) updateRetry(o mappedObject, handled map[Key]keyHandling) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (m *mapper) updateRetry(o mappedObject, handled map[Key]keyHandling) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 
 	// If the last retry has ended meanwhile, nothing would remove the entry.
-	if _, isRetried := c.handledKeys[o]; isRetried {
-		c.handledKeys[o] = handled
+	if _, isRetried := m.handledKeys[o]; isRetried {
+		m.handledKeys[o] = handled
 	}
 }
 
 // retryFailedMappings runs the retries until ctx ends or the controller stops.
-func (c *Controller) retryFailedMappings(ctx context.Context) {
-	defer c.failedMappings.ShutDown()
+func (m *mapper) retryFailedMappings(ctx context.Context) {
+	defer m.failedMappings.ShutDown()
 	for {
-		o, err := c.failedMappings.GetContext(ctx)
-		if err != nil || chans.IsClosed(c.stopping) {
+		o, err := m.failedMappings.GetContext(ctx)
+		if err != nil || chans.IsClosed(m.stopping) {
 			return
 		}
-		c.retryMapping(o)
-		c.failedMappings.Done(o)
+		m.retryMapping(o)
+		m.failedMappings.Done(o)
 	}
 }
 
 // retryMapping maps an object again, and queues the keys that the failed calls
 // have missed and that have no object.
-func (c *Controller) retryMapping(o mappedObject) {
-	handled, _ := c.handledKeysOf(o)
-	isMissed := func(k Key) bool { return handled[k] == keyNotHandled && c.Object(k) == nil }
+func (m *mapper) retryMapping(o mappedObject) {
+	handled, _ := m.handledKeysOf(o)
+	isMissed := func(k Key) bool { return handled[k] == keyNotHandled && m.sources.object(k) == nil }
 
 	store := o.source.Informer.Store()
 	if object, exists := store.Get(o.key); exists {
-		if err := c.enqueueKeysOf(o.source, object, telemetry.ReasonRequeueAll, isMissed); err != nil {
+		if err := m.enqueueKeysOf(o.source, object, telemetry.ReasonRequeueAll, isMissed); err != nil {
 			// The next try is scheduled. Reporting each one would fill the log.
 			return
 		}
@@ -154,22 +154,22 @@ func (c *Controller) retryMapping(o mappedObject) {
 		// If the object has changed meanwhile, the call may have overwritten the
 		// references of the new version. Another try restores them.
 		if current, exists := store.Get(o.key); exists && current.Version() != object.Version() {
-			c.failedMappings.AddRateLimited(o)
+			m.failedMappings.AddRateLimited(o)
 			return
 		}
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.handledKeys, o)
-	c.failedMappings.Forget(o)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.handledKeys, o)
+	m.failedMappings.Forget(o)
 }
 
-// handledKeysOf returns the entry of an object in Controller.handledKeys. The
+// handledKeysOf returns the entry of an object in mapper.handledKeys. The
 // caller must not modify it.
-func (c *Controller) handledKeysOf(o mappedObject) (keys map[Key]keyHandling, isRetried bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	keys, isRetried = c.handledKeys[o]
+func (m *mapper) handledKeysOf(o mappedObject) (keys map[Key]keyHandling, isRetried bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	keys, isRetried = m.handledKeys[o]
 	return keys, isRetried
 }

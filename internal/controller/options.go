@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -82,6 +83,9 @@ type Options struct {
 	// works on. Nil means that it works on all keys.
 	Replicas *election.Elector
 }
+
+// Fight describes a fight to Options.OnFight.
+type Fight = report.Fight
 
 // QueueOptions returns the default of Options.Queue. Each namespace is a lane.
 func QueueOptions() workqueue.Options[Key] {

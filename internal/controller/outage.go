@@ -67,20 +67,16 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 
 	// The zero cause adds nothing to the causes that observers see.
 	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
-	c.enqueueOrDrop(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: pause})
+	c.scheduler.enqueueOrDrop(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: pause})
 	return waitingError{err}
 }
 
 // claimOutageReport returns true if a report of RequestsFail is due, and then
 // records that it has been made.
-func (c *Controller) claimOutageReport() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.requestsFailReported) < outageReportInterval {
-		return false
-	}
-	c.requestsFailReported = time.Now()
-	return true
+func (c *Controller) claimOutageReport() (isDue bool) {
+	// The report itself is made outside of Do, which holds a lock.
+	c.outageReports.Do(func() { isDue = true })
+	return isDue
 }
 
 // retryAfterOf returns the pause that the server asks for with an error, or 0.

@@ -32,10 +32,22 @@ const (
 	listFailureMemory = time.Minute
 )
 
-// reportReadiness tells the Elector each second whether the caches follow the
+// readiness judges the health of the caches. Only the goroutine of run uses it.
+type readiness struct {
+	sources   *sourceSet
+	scheduler *scheduler
+	catchUps  *catchUps
+	member    membership.Member
+
+	listFailure listFailure
+	// refreshed is non-nil while sources fail and a Lease is vacant. It is closed
+	// once these sources have been refreshed as far as possible.
+	refreshed <-chan struct{}
+}
+
+// run tells the Elector each second whether the caches follow the
 // server, until ctx ends.
-func (c *Controller) reportReadiness(ctx context.Context, member membership.Member) {
-	r := readiness{controller: c, member: member}
+func (r *readiness) run(ctx context.Context) {
 	for {
 		failing := r.report()
 		r.tryToRecover(ctx, failing)
@@ -45,22 +57,11 @@ func (c *Controller) reportReadiness(ctx context.Context, member membership.Memb
 	}
 }
 
-// readiness is the state of reportReadiness. Only its goroutine uses it.
-type readiness struct {
-	controller *Controller
-	member     membership.Member
-
-	listFailure listFailure
-	// refreshed is non-nil while sources fail and a Lease is vacant. It is closed
-	// once these sources have been refreshed as far as possible.
-	refreshed <-chan struct{}
-}
-
 // report tells the Elector whether the controller is ready, and returns the
 // failing sources. It returns them even if it reports the controller as ready
 // in spite of them.
 func (r *readiness) report() []*Source {
-	failing, problem := r.controller.failingSources()
+	failing, problem := r.failingSources()
 	r.listFailure.record(failing, problem)
 	if problem == nil && r.listFailure.stillApplies() {
 		failing = []*Source{r.listFailure.source}
@@ -80,23 +81,11 @@ func (r *readiness) report() []*Source {
 // process does the work they are left to their backoff, because a refresh after
 // an outage takes a list.
 func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
-	if len(failing) == 0 || !r.controller.hasVacantLease() {
+	if len(failing) == 0 || !r.scheduler.hasVacantLease() {
 		r.refreshed = nil
 	} else if r.refreshed == nil {
-		r.refreshed = r.controller.startRefresh(ctx, failing)
+		r.refreshed = r.catchUps.startRefresh(ctx, failing)
 	}
-}
-
-// startRefresh calls refreshSources in the background. It returns a channel
-// that is closed if that succeeds. It fails only at a shutdown.
-func (c *Controller) startRefresh(ctx context.Context, sources []*Source) <-chan struct{} {
-	refreshed := make(chan struct{})
-	c.background.Go(func() {
-		if c.refreshSources(ctx, sources, (*informer.Informer).CatchUp) == nil {
-			close(refreshed)
-		}
-	})
-	return refreshed
 }
 
 // listFailure remembers when a source was last unable to list any of its
@@ -130,35 +119,19 @@ func (f *listFailure) stillApplies() bool {
 	return isRecent && len(f.source.Informer.Watches()) == 0
 }
 
-// hasVacantLease reports whether there is a Lease for which no process does this
-// controller's work.
-func (c *Controller) hasVacantLease() bool {
-	leases := c.options.Replicas.Status().Leases
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	for shard, l := range leases {
-		onlyOtherControllersWork := l.Working && c.terms[shard] == nil
-		if l.Vacant || onlyOtherControllersWork {
-			return true
-		}
-	}
-	return false
-}
-
 // failingSources returns the sources that keep this process from working, and
 // the reason of the last one. If no watch fails, but the caches have stalled
 // while catching up for a new leader (see catchup.go), it returns the result of
 // stalledSources. The reason is nil if all is well.
-func (c *Controller) failingSources() (failing []*Source, problem error) {
+func (r *readiness) failingSources() (failing []*Source, problem error) {
 	// A leader keeps its Leases through a short failure, but a standby whose
 	// watch fails should not take one.
 	tolerance := time.Duration(0)
-	if c.holdsLease() {
+	if r.scheduler.holdsLease() {
 		tolerance = failingLimit
 	}
 
-	for _, s := range c.distinctSources() {
+	for _, s := range r.sources.distinct() {
 		watches := s.Informer.Watches()
 		if at := s.indexOfBlocking(watches, tolerance); at >= 0 {
 			failing = append(failing, s)
@@ -166,8 +139,8 @@ func (c *Controller) failingSources() (failing []*Source, problem error) {
 		}
 	}
 
-	if problem == nil && c.catchUpHasStalled() {
-		return c.stalledSources()
+	if problem == nil && r.catchUps.hasStalled() {
+		return r.stalledSources()
 	}
 	return failing, problem
 }
@@ -193,9 +166,9 @@ func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.
 
 // stalledSources returns the sources that have not caught up, and a reason that
 // names them. The reason is not nil even if there are no such sources.
-func (c *Controller) stalledSources() (stalled []*Source, problem error) {
+func (r *readiness) stalledSources() (stalled []*Source, problem error) {
 	problem = errors.New("the caches do not catch up with the server for a new term")
-	for _, s := range c.distinctSources() {
+	for _, s := range r.sources.distinct() {
 		if !s.Informer.HasCaughtUp() {
 			stalled = append(stalled, s)
 			problem = fmt.Errorf("%s: %w", s.Selection, problem)
@@ -212,11 +185,4 @@ func failsFor(w informer.WatchStatus, tolerance time.Duration) bool {
 		return false
 	}
 	return w.Reason.Type != watcherr.BadObject && time.Since(w.Failing) >= tolerance
-}
-
-// holdsLease reports whether the controller has a Term.
-func (c *Controller) holdsLease() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.terms, func(t *Term) bool { return t != nil })
 }

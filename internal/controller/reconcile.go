@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gocampus/hark/internal/controller/keystate"
+	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -45,33 +47,26 @@ type Reconcile struct {
 	// calling the user's code.
 	NotYet error
 	// Waits counts the reconciles in a row before this one that had the outcome
-	// Waiting. The count starts again if the key has not run for one to two times
-	// expiring.Lifetime.
+	// Waiting. The count starts again if the key has not run for two minutes.
 	Waits int
 
-	// NoteRead sets these fields, under Controller.mu.
-	awaited    []<-chan struct{} // closed when the unanswered reads can be answered
-	wasRefused bool              // a read was refused because of a pending write
-
-	// isWoken is set by noteWakeUp, under Controller.mu, if another reconcile of the
-	// key is requested during this one.
-	isWoken bool
-
+	// history is what the key's earlier reconciles and events have left for this one.
+	history keystate.History[*Source]
 	// source is the primary source that selects the key, or nil.
 	source *Source
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
 	unpin func()
-	// observation is passed from observers.started to observers.ended.
-	observation observation
+	// observation is passed from Reporter.Started to Reporter.Ended.
+	observation report.Observation
 
-	// Term.enter sets term and leaveTerm under Controller.mu, if it admits the
+	// Term.enter sets term and leaveTerm under scheduler.mu, if it admits the
 	// reconcile. Otherwise they stay nil. The Term keeps its Lease until
 	// leaveTerm is called, which is safe to do more than once.
 	term      *Term
 	leaveTerm func()
 	// allowRelease is nil unless the term has stopped waiting for the reconcile
 	// while it still runs. Term.reportStuckReconciles sets it, under
-	// Controller.mu. Calling it tells the Elector that the Lease may be released.
+	// scheduler.mu. Calling it tells the Elector that the Lease may be released.
 	allowRelease func()
 }
 
@@ -83,14 +78,13 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
-	ctx = c.withRepetition(ctx, r)
-	c.applyExpected(r)
+	ctx = c.scheduler.withRepetition(ctx, r)
+	r.applyExpected()
 	r.readObject(ctx)
-	c.followLoop(r)
 
 	// Observers are called before the reconcile enters the term. The term would
 	// otherwise wait for a blocked observer, and keep its Lease.
-	ctx = c.observers.started(ctx, r)
+	ctx, r.observation = c.reporter.Started(ctx, k, &r.Reconcile)
 
 	// beginReconcile has already asked the term, but it may have closed or lost
 	// its Lease since. g is the grant: the Lease under which the reconcile runs.
@@ -122,7 +116,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	if err != nil && !g.valid() {
 		return result, interruptedError(err, g.whyEnded())
 	}
-	return result, c.requeueAfterReads(r, err)
+	return result, c.scheduler.requeueAfterReads(r, err)
 }
 
 // interruptedError wraps err in workqueue.ErrInterrupted. It adds the reason for
@@ -133,6 +127,10 @@ func interruptedError(err, reason error) error {
 	}
 	return fmt.Errorf("%w: %w", workqueue.ErrInterrupted, err)
 }
+
+// hadObject reports whether a reconcile was given an object, or the last state of
+// one, as a finalizer's cleanup is.
+func (r *Reconcile) hadObject() bool { return r.Object != nil || r.Last != nil }
 
 // MayRunElsewhere reports whether a reconcile was interrupted because another
 // process may take over its key.
@@ -145,18 +143,6 @@ func (r *Reconcile) MayRunElsewhere() bool {
 // shard at the next hand-over.
 const stuckLimit = 15 * time.Second
 
-// stopWaitingForReconciles lets the terms end although some of their reconciles
-// are stuck.
-func (c *Controller) stopWaitingForReconciles() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, r := range c.running {
-		if r.term != nil {
-			r.leaveTerm()
-		}
-	}
-}
-
 // beginReconcile prepares the reconcile of a key, and records it as running. It
 // returns nil if the key has no term that admits it, or if the stores lack its
 // namespace.
@@ -164,10 +150,9 @@ func (c *Controller) beginReconcile(attempt workqueue.Attempt[Key]) (*Reconcile,
 	k := attempt.Item
 	r := &Reconcile{Key: k, ID: [2]any{c, k}}
 	r.Attempt = withPlainKey(attempt)
-	r.Waits, _ = c.waitCounts.Get(k)
 
-	r.source = c.primarySourceOf(k)
-	unpin, ok := c.pinNamespace(r.source, k)
+	r.source = c.sources.primaryOf(k)
+	unpin, ok := c.sources.pinNamespace(r.source, k)
 	if !ok {
 		// The stores lack the namespace. Dropping the key loses nothing, because
 		// all keys of a namespace are queued when it arrives: see openParts.
@@ -176,29 +161,12 @@ func (c *Controller) beginReconcile(attempt workqueue.Attempt[Key]) (*Reconcile,
 	}
 	r.unpin = unpin
 
-	t := c.addRunning(r)
+	t := c.scheduler.addRunning(r)
 	if t == nil {
 		unpin()
 		return nil, nil
 	}
 	return r, t
-}
-
-// addRunning records a reconcile as running, and returns its term. It returns
-// nil instead if there is no term, or if the term defers the key.
-func (c *Controller) addRunning(r *Reconcile) *Term {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	t := c.termOf(r.Key)
-	if t == nil || !t.admitOrDefer(r) {
-		return nil
-	}
-	c.running[r.Key] = r
-
-	// The reconcile repeats its reads, and so finds out anew what to wait for.
-	c.waits.forget(r.Key)
-	return t
 }
 
 // readObject reads the object of a reconcile from its store. It blocks only if
@@ -232,7 +200,7 @@ func (r *Reconcile) readObject(ctx context.Context) {
 // once it has decided what happens to the key.
 func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 	k := attempt.Item
-	r, isUnfinishedAbsent := c.removeRunning(attempt)
+	r, isUnfinishedAbsent := c.scheduler.removeRunning(attempt)
 	if r == nil {
 		// beginReconcile turned the key away, so there is nothing to report.
 		return
@@ -240,18 +208,13 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 
 	defer r.unpin()
 
-	// The fields that mu guards can be read without it now, because
-	// reportStuckReconciles finds only the reconciles in c.running.
+	// The fields that scheduler.mu guards can be read without it now, because
+	// reportStuckReconciles finds only the running reconciles.
 	if r.allowRelease != nil {
 		r.allowRelease()
 	}
 
 	r.Attempt = withPlainKey(attempt)
-	if attempt.Outcome == workqueue.Waiting {
-		c.waitCounts.Set(k, r.Waits+1)
-	} else {
-		c.waitCounts.Delete(k)
-	}
 
 	// r.term is nil if Term.enter turned the key away, so that Options.Reconcile
 	// was not called. The term waits for OnEnd, but neither for AfterEnd nor for
@@ -264,48 +227,19 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		r.leaveTerm()
 		c.options.AfterEnd(r)
 	}
-	c.observers.ended(r)
+	c.reporter.Ended(r.observation, report.Ending{
+		Reconcile:           &r.Reconcile,
+		Key:                 k,
+		Secrets:             &r.Secrets,
+		WasDeferred:         r.term == nil,
+		DeletionsAreCertain: r.source != nil && !r.source.Selection.SelectsByContent(),
+	})
 
 	// This comes last. Otherwise another worker could evict the key before the
 	// observers have noted its error, and that note would stay for ever.
 	if attempt.Outcome == workqueue.Parked && isUnfinishedAbsent {
-		c.addParkedAbsent(k)
+		c.scheduler.parkAbsent(k)
 	}
-}
-
-// removeRunning undoes addRunning, and records what the key needs for its next
-// reconcile. It returns nil if the key was not running. isUnfinishedAbsent says
-// that the key has work left, but no object.
-func (c *Controller) removeRunning(
-	attempt workqueue.Attempt[Key],
-) (r *Reconcile, isUnfinishedAbsent bool) {
-	k := attempt.Item
-	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
-	isFinished := attempt.Outcome == workqueue.Skipped || isComplete
-	isUnfinishedAbsent = !isFinished && c.Object(k) == nil // Object takes mu
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r = c.running[k]
-	if r == nil {
-		return nil, false
-	}
-
-	// RequeueAll looks for keys among the running and the recently ended ones.
-	// Add the key to the second group before it leaves the first, so that it is
-	// always in one of them.
-	c.requeueRounds.addRecent(k)
-	delete(c.running, k)
-
-	c.unfinishedAbsent.Delete(k)
-	if isUnfinishedAbsent {
-		c.unfinishedAbsent.Set(k, unfinishedKey{isWoken: r.isWoken})
-
-		// If an earlier reconcile has parked the key, that must not get it evicted now.
-		c.removeParkedAbsent(k)
-	}
-	c.recordRefusal(r, isFinished)
-	return r, isUnfinishedAbsent
 }
 
 // withPlainKey returns a copy of an attempt whose item lacks the resource, as

@@ -11,7 +11,7 @@ import (
 
 // references remembers, for each object of a source, the parts (namespaces or
 // shards: see Part) of the keys to which it was last mapped. When a part opens,
-// that is, enters the caches, Controller.remap needs to map only the objects
+// that is, enters the caches, mapper.remap needs to map only the objects
 // that refer to it.
 //
 // For example, if a Node maps to pods in the namespaces a and b, it is mapped

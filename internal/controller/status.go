@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -24,16 +25,12 @@ func (c *Controller) Status() telemetry.Status {
 		FieldManager: c.options.FieldManager,
 		Synced:       chans.IsClosed(c.synced),
 		Replicas:     c.replicasStatus(),
-		Queue:        c.queue.Stats(),
+		Queue:        c.pool.Queue().Stats(),
 	}
 	keystatus.AddPool(&s, c.pool.Stats())
+	c.reporter.AddStatus(&s)
 
-	// Count the keys whose own writes keep triggering them, and name the objects
-	// that another writer keeps changing back.
-	s.Looping = len(c.loops.slowed.pruneAndList())
-	s.Fights = c.fights.status()
-
-	for _, source := range c.distinctSources() {
+	for _, source := range c.sources.distinct() {
 		// The status has room for one kind, so it shows the first primary one.
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()
@@ -102,21 +99,18 @@ func (c *Controller) replicasStatus() membership.Status {
 	}
 
 	status := c.options.Replicas.Status()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for shard, t := range c.terms {
-		hasOpened := t != nil && t.state != catchingUp
-		if status.Leases[shard].Working && !hasOpened {
-			c.markNotWorking(&status, shard)
+	for shard := range status.Leases {
+		lease := &status.Leases[shard]
+		if term := c.scheduler.statusOf(shard); lease.Working && !term.hasOpened {
+			markNotWorking(lease, term)
 		}
 	}
 	return status
 }
 
 // markNotWorking corrects the status of a shard that the process leads, but on
-// which this controller does not work. The caller holds mu.
-func (c *Controller) markNotWorking(status *membership.Status, shard int) {
-	lease := &status.Leases[shard]
+// which this controller does not work.
+func markNotWorking(lease *membership.LeaseStatus, term shardStatus) {
 	lease.Working = false
 	lease.Vacant = true
 
@@ -124,9 +118,9 @@ func (c *Controller) markNotWorking(status *membership.Status, shard int) {
 	// has begun or ended since, show that time instead. If it has ended, the
 	// controller has handed its work over while the process still leads.
 	hasHandedOver := false
-	if changed := c.termChanged[shard]; changed.After(lease.Changed) {
-		lease.Changed = changed
-		hasHandedOver = c.terms[shard] == nil
+	if term.changed.After(lease.Changed) {
+		lease.Changed = term.changed
+		hasHandedOver = !term.hasTerm
 	}
 
 	// Keep the Elector's reason only if it explains why the controller does not
@@ -159,7 +153,7 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 		}
 		seen[k] = true
 		s.Key = k.Key
-		c.observers.describe(k, &s)
+		c.reporter.Describe(k, &s)
 		keys = append(keys, s)
 	}
 
@@ -174,11 +168,15 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	}
 	status := c.options.Replicas.Status()
 	for _, k := range c.ObjectKeys() {
-		switch c.stateOutsideQueue(k) {
-		case telemetry.Queued:
+		shard := c.scheduler.shardOf(k)
+		switch term := c.scheduler.statusOf(shard); {
+		case term.hasOpened:
+			// The key is idle, unless the queue has it.
+		case term.hasTerm:
+			// A term begins by queueing every key.
 			add(k, telemetry.KeyStatus{State: telemetry.Queued})
-		case telemetry.Elsewhere:
-			holder := status.Leases[c.shardOf(k)].Holder
+		default:
+			holder := status.Leases[shard].Holder
 			if holder == status.Identity {
 				// The Lease still names this process, but it does not work on the key,
 				// so there is nobody to point to.
@@ -190,18 +188,20 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	return keys
 }
 
-// stateOutsideQueue returns the state of a key that the queue does not have.
-// The key is Elsewhere if this process lacks its Lease. It is Queued if its
-// term is about to open, because a term begins by queueing every key. Otherwise
-// the key is idle, and the result is "".
-func (c *Controller) stateOutsideQueue(k Key) telemetry.State {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch t := c.termOf(k); {
-	case t == nil:
-		return telemetry.Elsewhere
-	case t.state == catchingUp:
-		return telemetry.Queued
+// NamesByNamespace groups keys for log messages. It iterates over their
+// namespaces, each with the names of its keys. The keys must be sorted.
+func NamesByNamespace(keys []Key) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		var names []string
+		for at, k := range keys {
+			names = append(names, k.Name)
+			if at+1 < len(keys) && keys[at+1].Namespace == k.Namespace {
+				continue
+			}
+			if !yield(k.Namespace, names) {
+				return
+			}
+			names = nil
+		}
 	}
-	return ""
 }

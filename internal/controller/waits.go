@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
-	utilerrors "k8s.io/apimachinery/pkg/util/errors"
-
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -32,27 +27,6 @@ import (
 // reconcile ask the server. They also give up waiting after informer.WaitLimit,
 // which counts from the key's first refusal rather than from each write.
 
-// waits holds the keys to queue when the channel of a NotYetError is closed.
-// Controller.mu guards it.
-type waits struct {
-	// ctx is the background context of Run. It is nil before and after Run.
-	ctx context.Context
-	// byChannel contains each channel that a goroutine waits for, with the keys
-	// to queue when it is closed, and their options.
-	byChannel map[<-chan struct{}]map[Key]workqueue.AddOptions
-	// byKey lists the channels of each key, so that forget can find the key in
-	// byChannel.
-	byKey map[Key][]<-chan struct{}
-}
-
-func (w *waits) init(ctx context.Context) {
-	*w = waits{
-		ctx:       ctx,
-		byChannel: map[<-chan struct{}]map[Key]workqueue.AddOptions{},
-		byKey:     map[Key][]<-chan struct{}{},
-	}
-}
-
 // NoteRead must be called with the error of each read during Options.Reconcile.
 // If the error is a "not yet", NoteRead records what the key has to wait for.
 // It ignores other errors and nil. The receiver is nil for a read outside of a
@@ -63,32 +37,10 @@ func (r *Reconcile) NoteRead(err error) {
 		return
 	}
 
-	c := r.term.controller
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !slices.Contains(r.awaited, notYet.Done) {
-		r.awaited = append(r.awaited, notYet.Done)
-	}
-	if notYet.Reason == watch.PendingWrite {
-		r.wasRefused = true
-	}
-}
-
-// recordRefusal updates refusedSince after a reconcile. The error of the
-// reconcile does not matter, because the user's code may hide that of the read.
-// The caller holds mu.
-func (c *Controller) recordRefusal(r *Reconcile, isFinished bool) {
-	// A key with neither an object nor work left may never run again, and then
-	// nothing would remove its entry, so it gets none. (r.Last is the deleted
-	// object of a finalizer's cleanup.) An existing entry keeps its time, so that
-	// new writes cannot extend the wait.
-	runsAgain := !isFinished || r.Object != nil || r.Last != nil
-	switch {
-	case !r.wasRefused, !runsAgain:
-		delete(c.refusedSince, r.Key)
-	case c.refusedSince[r.Key].IsZero():
-		c.refusedSince[r.Key] = time.Now()
-	}
+	s := r.term.scheduler
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keys.NoteRead(r.Key, r, notYet.Done, notYet.Reason == watch.PendingWrite)
 }
 
 // WriteMissed is the first argument of Options.OnProblem if a reconcile stops
@@ -98,11 +50,9 @@ const WriteMissed = "a reconcile has waited too long and goes on, so its reads m
 // withRepetition returns the context for the reads of a reconcile. If the
 // previous reconcile was refused a read because of a pending write, these reads
 // ask the server, and after informer.WaitLimit go on without the write.
-func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.Context {
-	c.mu.Lock()
-	since, isRepetition := c.refusedSince[r.Key]
-	c.mu.Unlock()
-	if !isRepetition {
+func (s *scheduler) withRepetition(ctx context.Context, r *Reconcile) context.Context {
+	since := r.history.RefusedSince
+	if since.IsZero() {
 		return ctx
 	}
 
@@ -114,15 +64,15 @@ func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.C
 	return informer.WithRepetition(ctx, func(missing []*informer.PendingWrite) bool {
 		// Keep waiting until the limit. Keep waiting too if the reconcile has
 		// ended, because a goroutine may have kept its context.
-		if time.Since(since) < informer.WaitLimit || !c.IsRunning(r.Key) {
+		if time.Since(since) < informer.WaitLimit || !s.isRunning(r.Key) {
 			return false
 		}
 
 		report.Do(func() {
 			const format = "%s: neither the watch nor a list has confirmed the write to %s"
-			c.options.OnProblem(WriteMissed, fmt.Errorf(format, r.Key, missing[0].Key))
+			s.options.OnProblem(WriteMissed, fmt.Errorf(format, r.Key, missing[0].Key))
 		})
-		c.requeueAfterEvents(r.Key, missing, o)
+		s.requeueAfterEvents(r.Key, missing, o)
 		return true
 	})
 }
@@ -132,69 +82,22 @@ func (c *Controller) withRepetition(ctx context.Context, r *Reconcile) context.C
 // delivered (see forms.go). That event has triggered this reconcile and does
 // not come again, so the key is queued once more when the cache shows the
 // change.
-func (c *Controller) requeueAfterEvents(
+func (s *scheduler) requeueAfterEvents(
 	k Key, missing []*informer.PendingWrite, o workqueue.AddOptions,
 ) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, write := range missing {
 		if write.Reason == informer.OtherForm {
-			c.addWait(k, write.Done(), o)
+			s.addWait(k, write.Done(), o)
 		}
 	}
-}
-
-// waitingError marks the error of a reconcile as a wait rather than a failure.
-type waitingError struct{ error }
-
-func (e waitingError) Unwrap() []error { return []error{e.error, workqueue.ErrWaiting} }
-
-// IsWait reports whether the error of a reconcile will lead to the outcome
-// Waiting. Such an error is no failure, so a layer (a wrapper around Reconcile)
-// must not abandon work because of it.
-func IsWait(err error) bool {
-	return errors.Is(err, workqueue.ErrWaiting) || consistsOf(err, isNotYet)
-}
-
-// isNotYet reports whether err itself is a *watch.NotYetError. It does not look
-// at wrapped errors.
-func isNotYet(err error) bool {
-	_, ok := err.(*watch.NotYetError) // consistsOf unwraps
-	return ok
-}
-
-// consistsOf reports whether an error matches, or wraps only errors that do.
-// Unlike errors.Is, it is false if one of several joined errors does not match.
-// It is false for nil.
-func consistsOf(err error, matches func(error) bool) bool {
-	if matches(err) {
-		return true
-	}
-
-	var wrapped []error
-	switch wrapper := err.(type) { // this is the unwrapping
-	case interface{ Unwrap() []error }:
-		wrapped = wrapper.Unwrap()
-	case utilerrors.Aggregate:
-		wrapped = wrapper.Errors()
-	case interface{ WrappedErrors() []error }: // go-multierror
-		wrapped = wrapper.WrappedErrors()
-	case interface{ Unwrap() error }:
-		wrapped = []error{wrapper.Unwrap()}
-	}
-
-	for _, inner := range wrapped {
-		if !consistsOf(inner, matches) {
-			return false
-		}
-	}
-	return len(wrapped) > 0
 }
 
 // requeueAfterReads arranges for the key of a reconcile to be queued when its
 // unanswered reads can be answered. It returns the error of the reconcile,
 // marked as a wait if these reads were all that went wrong.
-func (c *Controller) requeueAfterReads(r *Reconcile, err error) error {
+func (s *scheduler) requeueAfterReads(r *Reconcile, err error) error {
 	r.NoteRead(err)
 
 	// If the reconcile has also failed, the end of the wait must not let the key
@@ -206,71 +109,63 @@ func (c *Controller) requeueAfterReads(r *Reconcile, err error) error {
 		// Nothing failed, so the key returns with its present priority.
 		o = workqueue.AddOptions{Class: r.Class, Lane: r.Lane}
 		err = waitingError{err}
-	case r.Object == nil && r.Last == nil:
+	case !r.hadObject():
 		// The reconcile has succeeded, or has failed for another reason, and the
-		// key has no object. It is not added to waits, because if the answer never
-		// came, no deletion would ever remove it again.
+		// key has no object. It does not wait, because if the answer never came, no
+		// deletion would ever drop its record.
 		return err
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, done := range r.awaited {
-		c.addWait(r.Key, done, o)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, done := range s.keys.Awaited(r.Key) {
+		s.addWait(r.Key, done, o)
 	}
 	return err
 }
 
 // addWait queues a key when a channel is closed. The caller holds mu.
-func (c *Controller) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions) {
-	w := &c.waits
-	ctx := w.ctx
-	if ctx == nil {
+func (s *scheduler) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions) {
+	end := s.waitsEnd
+	if end == nil {
 		// Run is returning, and no goroutine may be started: see stopWaits.
 		return
 	}
 
 	// All keys that wait for one channel share one goroutine.
-	if w.byChannel[done] == nil {
-		w.byChannel[done] = map[Key]workqueue.AddOptions{}
-		c.background.Go(func() {
+	if isNew := s.keys.AddWait(k, done, o); isNew {
+		s.waiting.Go(func() {
 			select {
 			case <-done:
-				c.endWait(done)
-			case <-ctx.Done():
+				s.endWait(done)
+			case <-end:
 			}
 		})
 	}
-
-	w.byChannel[done][k] = o
-	w.byKey[k] = append(w.byKey[k], done)
 }
 
 // endWait queues the keys that waited for a channel.
-func (c *Controller) endWait(done <-chan struct{}) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	keys := c.waits.byChannel[done]
-	for _, k := range slices.SortedFunc(maps.Keys(keys), resourcekey.Compare) {
+func (s *scheduler) endWait(done <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, waiter := range s.keys.EndWait(done) {
 		// A key without a term is not lost, because the next term queues every key.
-		_ = c.enqueueLocked(k, telemetry.Cause{}, keys[k])
-		c.waits.forget(k)
+		_ = s.enqueueLocked(waiter.Key, telemetry.Cause{}, waiter.Options)
 	}
-	delete(c.waits.byChannel, done)
 }
 
-// forget removes a key from its waits.
-func (w *waits) forget(k Key) {
-	for _, done := range w.byKey[k] {
-		delete(w.byChannel[done], k)
-	}
-	delete(w.byKey, k)
+// startWaits lets keys wait for caches until ctx ends.
+func (s *scheduler) startWaits(ctx context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waitsEnd = ctx.Done()
 }
 
-// stopWaits keeps a reconcile that outlives Run from starting a goroutine.
-func (c *Controller) stopWaits() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.waits.ctx = nil
+// stopWaits waits for the goroutines of addWait, after the context of startWaits has
+// ended. It keeps a reconcile that outlives Run from starting another one.
+func (s *scheduler) stopWaits() {
+	s.mu.Lock()
+	s.waitsEnd = nil
+	s.mu.Unlock()
+	s.waiting.Wait()
 }

@@ -177,7 +177,7 @@ type Reconcile struct {
 	Last *wire.Object
 
 	// Causes holds the causes since the last success, the oldest first. Their
-	// number is limited, and controller.AppendCauses merges further ones into the
+	// number is limited, and report.AppendCauses merges further ones into the
 	// last.
 	Causes []Cause
 }

@@ -51,7 +51,7 @@ var layers = [][]string{
 	{"controllerruntime/harkctrl"},
 
 	// The controller.
-	{"internal/election"},
+	{"internal/election", "internal/controller/keystate", "internal/controller/report"},
 	{"replicas", "internal/controller"},
 	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/tracking"},
 	{"internal/controller/cached"},

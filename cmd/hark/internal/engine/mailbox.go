@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -159,7 +160,7 @@ type run struct {
 }
 
 // namesObject reports whether a cause is the event of an object. The others,
-// such as a requeue, come from controller.CauseWithoutObject.
+// such as a requeue, come from report.CauseWithoutObject.
 func namesObject(cause *telemetry.Cause) bool { return cause.Kind != nil }
 
 // is reports whether the instance belongs to an object, by its UID. It returns
@@ -179,7 +180,7 @@ func (inst *instance) isFinalizerOnly() bool { return inst.object == nil }
 // that have arrived since. If there are no causes at all, the run was a
 // requeue, and that requeue is still due.
 func (inst *instance) returnCauses(causes []telemetry.Cause) {
-	inst.causes = controller.AppendCauses(causes, inst.causes...)
+	inst.causes = report.AppendCauses(causes, inst.causes...)
 	inst.requeue = len(inst.causes) == 0
 }
 

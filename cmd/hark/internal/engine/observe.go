@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -223,7 +224,7 @@ func (e *Engine) Requeue(k controller.Key) error {
 	defer e.mu.Unlock()
 
 	box := e.mailboxes.At(k)
-	cause := controller.CauseWithoutObject(telemetry.ReasonProgram)
+	cause := report.CauseWithoutObject(telemetry.ReasonProgram)
 	switch {
 	case !e.worksOn(k), !e.core.WorksOn(k):
 		// The controller is the first to know that the Lease is lost.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gocampus/hark/internal/controller"
+	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -93,7 +94,7 @@ func (e *Engine) followRelated(ctx context.Context) error {
 // postToAll requests a run for every primary object, because a related source
 // may have missed changes.
 func (e *Engine) postToAll() {
-	e.postRelated(e.core.ObjectKeys(), controller.CauseWithoutObject(telemetry.ReasonRequeueAll))
+	e.postRelated(e.core.ObjectKeys(), report.CauseWithoutObject(telemetry.ReasonRequeueAll))
 }
 
 // deliverRelated handles an event of a related source.
@@ -105,7 +106,7 @@ func (e *Engine) deliverRelated(r Relation, s *source, event informer.Event) {
 	case watch.CauseScope:
 		// The object was neither created nor deleted, so the cause does not
 		// name it.
-		cause := controller.CauseWithoutObject(telemetry.ReasonScope)
+		cause := report.CauseWithoutObject(telemetry.ReasonScope)
 		cause.Received = event.Received
 		e.postRelated(e.keysRelatedTo(r, event), cause)
 	default:

@@ -1,8 +1,9 @@
-package controller
+package report
 
 import (
 	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/telemetry"
+	"github.com/gocampus/hark/internal/workqueue"
 )
 
 // loops reports hot loops: keys whose reconciles keep triggering themselves by
@@ -23,31 +24,31 @@ type loops struct {
 	// since.
 	causes expiring.Map[Key, telemetry.Cause]
 	// slowed holds the keys whose last reconcile was slowed down.
-	// Controller.Status counts them.
+	// AddStatus counts them.
 	slowed ongoing[Key, struct{}]
 }
 
 // followLoop is called before each reconcile. It records whether the key was
 // slowed down, and calls Options.OnLoop at the beginning of a hot loop.
-func (c *Controller) followLoop(r *Reconcile) {
-	if r.Loop.Rest > 0 {
-		c.loops.slowed.note(r.Key, struct{}{})
+func (r *Reporter) followLoop(k Key, loop workqueue.Loop) {
+	if loop.Rest > 0 {
+		r.loops.slowed.note(k, struct{}{})
 	} else {
-		c.loops.slowed.end(r.Key)
+		r.loops.slowed.end(k)
 	}
 
-	burst := c.options.Queue.Pace.Burst
+	burst := r.options.Burst
 	switch {
-	case r.Loop.Runs == 0:
+	case loop.Runs == 0:
 		// The key is not looping.
-	case r.Loop.Runs == burst:
+	case loop.Runs == burst:
 		// The empty entry asks noteCause to fill it in.
-		c.loops.causes.Set(r.Key, telemetry.Cause{})
-	case r.Loop.Runs == burst+1:
+		r.loops.causes.Set(k, telemetry.Cause{})
+	case loop.Runs == burst+1:
 		// The loop is reported even if its cause is unknown, or has expired.
-		cause, _ := c.loops.causes.Get(r.Key)
-		c.loops.causes.Delete(r.Key)
-		c.options.OnLoop(r.Key, r.Loop, cause)
+		cause, _ := r.loops.causes.Get(k)
+		r.loops.causes.Delete(k)
+		r.options.OnLoop(k, loop, cause)
 	}
 }
 

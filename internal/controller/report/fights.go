@@ -1,4 +1,4 @@
-package controller
+package report
 
 import (
 	"fmt"
@@ -99,14 +99,14 @@ var fightSeed = maphash.MakeSeed()
 // DetectFight counts a change that concerns a key, and calls Options.OnFight if
 // the change makes a fight certain. author says whether the key has made the
 // change itself. The caller must hold no lock.
-func (c *Controller) DetectFight(k Key, cause telemetry.Cause, author workqueue.Author) {
+func (r *Reporter) DetectFight(k Key, cause telemetry.Cause, author workqueue.Author) {
 	// Only the events of a watch count. One from a list may span the changes of
 	// several writers.
 	if cause.Reason != telemetry.ReasonWatch || cause.Kind == nil {
 		return
 	}
-	if fight, isNew := c.fights.record(k, &cause, author); isNew {
-		c.options.OnFight(k, fight)
+	if fight, isNew := r.fights.record(k, &cause, author); isNew {
+		r.options.OnFight(k, fight)
 	}
 }
 

@@ -1,4 +1,4 @@
-package controller
+package report
 
 import (
 	"slices"
@@ -22,9 +22,9 @@ func CauseWithoutObject(reason telemetry.Reason) telemetry.Cause {
 	return telemetry.Cause{Reason: reason, Received: now, Queued: now}
 }
 
-// changedKey returns the key of the object to which a cause refers. cause.Kind
+// ChangedKey returns the key of the object to which a cause refers. cause.Kind
 // must not be nil.
-func changedKey(cause telemetry.Cause) Key {
+func ChangedKey(cause telemetry.Cause) Key {
 	return Key{Resource: cause.Kind.String(), Key: cause.Key}
 }
 

@@ -1,4 +1,4 @@
-package controller
+package report
 
 import (
 	"maps"
@@ -15,7 +15,7 @@ const (
 	maxOngoing = 1000
 )
 
-// ongoing remembers the current problems of one sort for Controller.Status,
+// ongoing remembers the current problems of one sort for Reporter.AddStatus,
 // such as the keys that keep triggering their own reconciles. K identifies a
 // problem, and V describes it. A key may simply stop running, so that nothing
 // calls end. A problem therefore also expires if it is not seen for
