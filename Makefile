@@ -143,13 +143,13 @@ vuln: ## known vulnerabilities in the dependencies
 	$(GOVULNCHECK) work
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
-bench: ## Hark beside its peers; writes e2e/bench/README.md; ROWS=REGEXP for some groups
-	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc e2e/bench/README.md -timelines e2e/bench/chart/timelines
+bench: ## Hark beside its peers; writes docs/reference/benchmarks.md; ROWS=REGEXP for some groups
+	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc docs/reference/benchmarks.md -timelines e2e/bench/chart/timelines
 	$(GO) run ./e2e/bench readme .
 	$(GO) run ./e2e/bench/chart
 
-bench-replicas: # several processes for one controller; writes e2e/bench/replicas/README.md
-	cd e2e/bench && $(GO) run ./replicas -doc replicas/README.md
+bench-replicas: # several processes for one controller; writes docs/reference/benchmarks-replicas.md
+	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/reference/benchmarks-replicas.md
 
 images: ## the images of the README; needs kubectl, Chromium and a font for Chinese
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images

@@ -1,5 +1,5 @@
 // Command bench compares the CPU time and memory of Hark with those of
-// client-go and controller-runtime. e2e/bench/README.md has the results, and
+// client-go and controller-runtime. docs/reference/benchmarks.md has the results, and
 // says how they are measured.
 //
 // Run it within Hark's repository. It prints each result, which is called a

@@ -1,5 +1,6 @@
 // Command replicas measures how several processes, the replicas of one
-// controller, divide its cache and its work; README.md has the results. The
+// controller, divide its cache and its work.
+// docs/reference/benchmarks-replicas.md has the results. The
 // objects are divided into shards, each with its own Lease, and a replica
 // reconciles the objects of the shards whose Leases it holds.
 //

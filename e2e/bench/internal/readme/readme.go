@@ -1,5 +1,5 @@
 // Package readme generates the tables in the project's READMEs and in the guide
-// for client-go from the results in e2e/bench/README.md, so that they show no
+// for client-go from the results in docs/reference/benchmarks.md, so that they show no
 // figure that was not measured.
 package readme
 
@@ -54,7 +54,7 @@ func expand(template string, figures report.Figures) string {
 // Files returns the documents with up-to-date tables, by their paths in the
 // repository at root. It writes nothing.
 func Files(root string) (map[string][]byte, error) {
-	results, err := os.ReadFile(filepath.Join(root, "e2e", "bench", "README.md"))
+	results, err := os.ReadFile(filepath.Join(root, "docs", "reference", "benchmarks.md"))
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s does not show the rows of e2e/bench/README.md (%v): "+
+			t.Errorf("%s does not show the rows of docs/reference/benchmarks.md (%v): "+
 				"run `go run ./e2e/bench readme .`", name, err)
 		}
 	}
@@ -29,7 +29,7 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 
 // Write updates only tables, so the figures in the introductions are kept by hand.
 func TestIntroductions_quoteThePublishedPeak(t *testing.T) {
-	results, err := os.ReadFile(filepath.Join(root, "e2e", "bench", "README.md"))
+	results, err := os.ReadFile(filepath.Join(root, "docs", "reference", "benchmarks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestTemplates_nameRowsOfTheBenchmark(t *testing.T) {
 }
 
 func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
-	perf, err := os.ReadFile(filepath.Join(root, "e2e", "bench", "README.md"))
+	perf, err := os.ReadFile(filepath.Join(root, "docs", "reference", "benchmarks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
 	for name := range report.ParseFigures(table) {
 		if !strings.Contains(table, "| "+name+" | "+titles[name]+" |") {
-			t.Errorf("e2e/bench/README.md: the row %s does not have the title %q", name, titles[name])
+			t.Errorf("docs/reference/benchmarks.md: the row %s does not have the title %q", name, titles[name])
 		}
 	}
 }
