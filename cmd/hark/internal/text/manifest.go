@@ -86,6 +86,16 @@ var (
 		"缺少 --name NAME：仅凭 {program} 无法区分不同的任务")
 )
 
+// Usage errors for the value of a flag that shapes all objects.
+var (
+	BadReplicas = message(
+		"--replicas must be at least 1, not {value}",
+		"--replicas 至少为 1，而不是 {value}")
+	BadManifestName = message(
+		"--name {value}: use at most 63 lowercase letters, digits and dashes, with no dash at either end",
+		"--name {value}：最多 63 个字符，只能包含小写字母、数字和连字符，且首尾不能是连字符")
+)
+
 // Errors about the namespaces in which the manifest grants permissions.
 var (
 	GrantNeedsSelector = message(

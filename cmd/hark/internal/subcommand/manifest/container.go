@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -50,9 +50,8 @@ type containerFlags struct {
 	limits    []string // --limits
 }
 
-// add defines the flags on cmd.
-func (f *containerFlags) add(cli *cmdutil.Env, cmd *cobra.Command) {
-	flags := cmd.Flags()
+// add defines the flags.
+func (f *containerFlags) add(cli *cmdutil.Env, flags *pflag.FlagSet) {
 	flags.StringArrayVarP(&f.variables, "env", "e", nil, cli.Pick(
 		"Set an environment variable, `NAME=VALUE`; for a credential use --from; can be repeated",
 		"设置环境变量：`NAME=VALUE`；凭据请用 --from；可重复指定"))

@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -147,7 +146,7 @@ func (o *options) healthPort() int32 {
 func (o *options) podArguments(cmd *cobra.Command, types, program []string) []string {
 	args := append([]string{"run"}, types...)
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		if !isPassedOn(flag) {
+		if !o.isPassedOn(flag) {
 			return
 		}
 		for _, value := range flagValues(flag) {
@@ -178,15 +177,8 @@ func (o *options) podArguments(cmd *cobra.Command, types, program []string) []st
 	return args
 }
 
-// manifestOnlyFlags are the flags that only shape the manifest, and that "hark
-// run" would reject. The list must name every flag that addOwnFlags defines.
-var manifestOnlyFlags = []string{
-	"name", "image", "replicas", "allow", "script", "env", "from", "mount", "requests", "limits",
-	"grant-all-namespaces",
-}
-
 // isPassedOn reports whether the pod gets a flag as the user set it.
-func isPassedOn(flag *pflag.Flag) bool {
+func (o *options) isPassedOn(flag *pflag.Flag) bool {
 	switch {
 	case flag.Name == "namespace":
 		return false // podArguments adds it if necessary
@@ -195,7 +187,7 @@ func isPassedOn(flag *pflag.Flag) bool {
 		// ServiceAccount.
 		return false
 	}
-	return !slices.Contains(manifestOnlyFlags, flag.Name)
+	return o.own.Lookup(flag.Name) == nil
 }
 
 // flagValues returns a value for each time that a flag must appear on a command
