@@ -5,11 +5,16 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http/httptrace"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/cert"
 )
+
+// An address can come to lead to another cluster, for example when a tunnel is moved.
+// The sign of that is a kubeconfig with another certificate authority (CA). This file
+// tells such a change from the rotation of a CA.
 
 // RefuseOtherCA keeps the client from taking new credentials that AcceptCA
 // refuses, and must be called before Client. If requests with the returned context
@@ -22,7 +27,7 @@ func (f *Flags) RefuseOtherCA(ctx context.Context, onFailure func()) context.Con
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
 			hasProvider := f.Resolved.ExecProvider != nil || f.Resolved.AuthProvider != nil
-			if hasProvider && isCertificateError(err) && f.hasOtherCA.Load() {
+			if hasProvider && isCertificateError(err) && f.authorities.hasRefusedLast() {
 				onFailure()
 			}
 		},
@@ -45,40 +50,62 @@ func (f *Flags) reload() (*rest.Config, error) {
 	return newer, f.applyPluginPolicy(newer)
 }
 
-// AcceptCA adds the certificate authorities of newer to those that are known for
-// the server of Resolved, because a rotation lists the old and the new one together
-// before it drops the old one. If newer has only unknown ones, it may lead to
-// another cluster at the same address. AcceptCA then adds none, and returns false.
+// AcceptCA shows f the CAs of newer, and returns false if they may belong to another
+// cluster than that of Resolved. Call it for each step of a rotation.
 func (f *Flags) AcceptCA(newer *rest.Config) bool {
 	// Resolved is read each time, because its CA may be a file that is rotated in place.
-	original, keys := authorityKeys(f.Resolved), authorityKeys(newer)
+	return f.authorities.accept(authorityKeys(f.Resolved), authorityKeys(newer))
+}
 
-	f.mu.Lock()
-	defer f.mu.Unlock()
+// authorities holds the CAs that are known to belong to one cluster. A rotation lists
+// the old CA and the new one together before it drops the old one, so each step shares
+// a CA with an earlier one:
+//
+//	{A}, {A, B}, {B}  a rotation
+//	{A}, {B}          perhaps another cluster
+//
+// The zero value knows none. It is safe for concurrent use.
+type authorities struct {
+	mu        sync.Mutex       // guards the fields below
+	known     sets.Set[string] // public keys
+	isRefused bool             // whether the last call of accept has returned false
+}
 
-	known := f.acceptedCAs.Union(original)
-	canCompare := known.Len() > 0 && keys.Len() > 0
-	isOther := canCompare && known.Intersection(keys).Len() == 0
-	f.hasOtherCA.Store(isOther)
-	if isOther {
+// accept adds the keys of newer and returns true, unless none of them is known or in
+// original. If either side has no keys, nothing shows that the clusters differ.
+func (a *authorities) accept(original, newer sets.Set[string]) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	known := a.known.Union(original)
+	canCompare := known.Len() > 0 && newer.Len() > 0
+	a.isRefused = canCompare && known.Intersection(newer).Len() == 0
+	if a.isRefused {
 		return false
 	}
 
-	f.acceptedCAs = known.Union(keys)
+	a.known = known.Union(newer)
 	return true
+}
+
+// hasRefusedLast reports whether the last call of accept has returned false.
+func (a *authorities) hasRefusedLast() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.isRefused
 }
 
 // authorityKeys returns the public keys of the certificate authorities of config,
 // as far as they can be read. A key stays the same if its certificate is renewed.
 func authorityKeys(config *rest.Config) sets.Set[string] {
-	authorities, err := cert.ParseCertsPEM(config.CAData)
+	certificates, err := cert.ParseCertsPEM(config.CAData)
 	if err != nil {
-		authorities, _ = cert.CertsFromFile(config.CAFile)
+		certificates, _ = cert.CertsFromFile(config.CAFile)
 	}
 
 	keys := sets.New[string]()
-	for _, authority := range authorities {
-		keys.Insert(string(authority.RawSubjectPublicKeyInfo))
+	for _, certificate := range certificates {
+		keys.Insert(string(certificate.RawSubjectPublicKeyInfo))
 	}
 	return keys
 }
