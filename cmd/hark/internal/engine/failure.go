@@ -26,7 +26,7 @@ type Failure struct {
 
 	// Tries is the number of runs since the last success or parking. It is 0 if
 	// the Failure does not come from a run: see onlyRequestsRun and
-	// Engine.abandon.
+	// tally.abandon.
 	Tries int
 
 	// Failures is how many of the tries count for Options.MaxTries. A try in

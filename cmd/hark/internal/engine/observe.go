@@ -126,7 +126,7 @@ func (v observedEngine) narrowStatus(s *telemetry.Status) {
 }
 
 // abandonedShownFor is how long observers see work that the engine has given
-// up: see Engine.abandon.
+// up: see tally.abandon.
 const abandonedShownFor = time.Hour
 
 // Keys implements telemetry.Controller. To the keys that the controller knows,
@@ -164,7 +164,7 @@ func (v observedEngine) Keys() []telemetry.KeyStatus {
 func (v observedEngine) appendAbandoned(
 	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
 ) []telemetry.KeyStatus {
-	for _, f := range slices.Backward(v.engine.abandoned) {
+	for _, f := range slices.Backward(v.engine.tally.abandoned) {
 		needsEntry := f.Key.Resource == v.resource && !listed[f.Key.Key]
 		if needsEntry && time.Since(f.Parked) < abandonedShownFor {
 			listed[f.Key.Key] = true

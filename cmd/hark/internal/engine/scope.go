@@ -3,8 +3,6 @@ package engine
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/controller"
@@ -100,9 +98,7 @@ func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 	defer e.mu.Unlock()
 
 	// Keys outside of the scope get no cleanup, so their counts are final.
-	maps.DeleteFunc(e.provisional, func(k controller.Key, _ provisionalCount) bool {
-		return !e.core.Covers(k)
-	})
+	e.tally.makeFinal(func(k controller.Key) bool { return !e.core.Covers(k) })
 	for _, k := range e.mailboxes.In(p) {
 		box := e.mailboxes.At(k)
 
@@ -117,7 +113,7 @@ func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 		}
 
 		if box.hasRemovals() {
-			e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
+			e.tally.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
 			left = append(left, k)
 		}
 		box.removed = nil
@@ -154,9 +150,9 @@ func (e *Engine) dropLeavingObject(k controller.Key) {
 	case inst.countsAsFailed() && isAlone:
 		failure := inst.failure
 		failure.UID = inst.object.UID()
-		e.abandon(failure)
+		e.tally.abandon(failure)
 	case losesChanges:
-		e.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
+		e.tally.abandon(Failure{Key: k, Error: notRunBeforeLeaving})
 	}
 
 	// Drop the key's retries too, unless an earlier removal or the finalizer may
@@ -221,8 +217,6 @@ func (e *Engine) recordUnlisted(unlisted []*watch.NotYetError) {
 	defer e.mu.Unlock()
 
 	for _, err := range unlisted {
-		e.unlisted = append(e.unlisted, err.Key.Namespace)
+		e.tally.addUnlisted(err.Key.Namespace)
 	}
-	slices.Sort(e.unlisted)
-	e.unlisted = slices.Compact(e.unlisted)
 }

@@ -52,7 +52,7 @@ type Summary struct {
 	// Abandoned is how many of the parked objects have work that this process
 	// will not take up again. For example, the run for a deletion has failed for
 	// good, or the process has lost its Lease with deletions still waiting.
-	// Engine.abandon lists all cases.
+	// tally.abandon lists all cases.
 	Abandoned int
 
 	// UnlistedNamespaces holds the watched namespaces that had not been listed
@@ -93,13 +93,13 @@ func (e *Engine) Summary() Summary {
 
 	s := Summary{
 		Runs:          int(e.core.Status().Counts.Runs),
-		Done:          e.finished,
-		ParkedKeys:    slices.Clone(e.abandoned),
-		UnnamedParked: e.olderAbandoned,
-		Abandoned:     len(e.abandoned) + e.olderAbandoned,
-		Complete:      e.Synced() && len(e.unlisted) == 0,
+		Done:          e.tally.finished,
+		ParkedKeys:    slices.Clone(e.tally.abandoned),
+		UnnamedParked: e.tally.olderAbandoned,
+		Abandoned:     len(e.tally.abandoned) + e.tally.olderAbandoned,
+		Complete:      e.Synced() && len(e.tally.unlisted) == 0,
 
-		UnlistedNamespaces: slices.Clone(e.unlisted),
+		UnlistedNamespaces: slices.Clone(e.tally.unlisted),
 	}
 
 	e.summarizeMailboxes(&s)
@@ -116,7 +116,7 @@ func (e *Engine) Summary() Summary {
 // because it says what went wrong. Otherwise the object counts as not run, even
 // if an earlier run succeeded.
 func (e *Engine) summarizeMailboxes(s *Summary) {
-	waiting := maps.Clone(e.waitingCleanups)
+	waiting := maps.Clone(e.tally.waitingCleanups)
 	for k, box := range e.mailboxes.All() {
 		for _, inst := range box.instances() {
 			switch {
@@ -127,7 +127,7 @@ func (e *Engine) summarizeMailboxes(s *Summary) {
 			case inst.countsAsFailed() || inst.result == interrupted:
 				delete(waiting, k)
 				s.add(box, inst)
-			case e.waitingCleanups[k]:
+			case e.tally.waitingCleanups[k]:
 				// The key is counted below, with the other waiting cleanups.
 			case inst == box.present && e.owesFinalizer(inst):
 				s.NotRun++
