@@ -58,8 +58,9 @@ func (b bug) suites() []suite {
 	own := suite{dir: path.Dir(b.file)}
 
 	// The engine of the command "hark run" has a simulation of its own, which
-	// compares it with a model.
-	if b.area() == "engine" {
+	// compares it with a model. Its tests also cover the packages below it.
+	if strings.HasPrefix(b.file, engine) {
+		own.dir = path.Clean(engine)
 		model := suite{dir: own.dir, tests: "^TestEngine_agreesWithAModel", simulation: true}
 		return []suite{model, own}
 	}

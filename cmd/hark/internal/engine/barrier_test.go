@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/gocampus/hark/cmd/hark/internal/engine/snapshot"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
@@ -121,7 +122,7 @@ func modelOfWrites(t *testing.T, seed uint64) {
 	if hasManyObjects {
 		other := &corev1.Secret{ObjectMeta: selectedMap("").ObjectMeta}
 		other.Namespace = "kube-system"
-		for i := range 2 * objectsPerList {
+		for i := range 2 * snapshot.ObjectsPerList {
 			other.Name = fmt.Sprint("other", i)
 			f.do(f.server.Create(t.Context(), other.DeepCopy()))
 		}
@@ -263,7 +264,7 @@ func (f selecting) countLists() func() int {
 
 func TestBarrier_costsNothingForFirstRunsAndLittleForABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const objects = 5 * objectsPerList
+		const objects = 5 * snapshot.ObjectsPerList
 		f, follow := newRelating(t, settings{Workers: 1, Relations: []Relation{Owned}})
 		f.does(func(context.Context, *hook.Request) (hook.Result, error) {
 			return hook.Result{RequeueAfter: time.Minute}, nil

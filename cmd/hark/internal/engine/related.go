@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/gocampus/hark/cmd/hark/internal/engine/snapshot"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/report"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -26,7 +27,7 @@ import (
 
 // AddRelated adds an informer for one of Options.Relations. Call it before Sync.
 func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *informer.Informer) error {
-	return e.addRelated(r, &source{selection: selection, informer: i, groupOf: r.relatedValue})
+	return e.addRelated(r, &source{selection: selection, informer: i})
 }
 
 // AddOptional is like AddRelated for a kind that the server may lack. The
@@ -35,15 +36,11 @@ func (e *Engine) AddRelated(r Relation, selection *listwatch.Source, i *informer
 func (e *Engine) AddOptional(
 	r Relation, name string, selection *listwatch.Source, i *informer.Informer,
 ) error {
-	return e.addRelated(r, &source{
-		selection: selection,
-		informer:  i,
-		groupOf:   r.relatedValue,
-		optional:  name,
-	})
+	return e.addRelated(r, &source{selection: selection, informer: i, optional: name})
 }
 
 func (e *Engine) addRelated(r Relation, s *source) error {
+	s.reader = snapshot.NewReader(s.selection, s.informer, r.relatedValue, s.optional != "")
 	if err := r.addIndex(s.informer, r.relatedValue); err != nil {
 		return err
 	}
