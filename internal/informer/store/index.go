@@ -230,6 +230,7 @@ func (w *Writer) AddIndex(name string, indexFunc IndexFunc) error {
 	for a, values := range assumed {
 		a.indexed = append(a.indexed, values)
 	}
+	s.overlay.reindex()
 	s.indexes = append(s.indexes, x)
 	w.scratch = append(w.scratch, nil)
 	s.countIndexFailures(failures)
@@ -257,45 +258,49 @@ func (w *Writer) RemoveIndex(name string) {
 			a.indexed = slices.Delete(a.indexed, position, position+1)
 		}
 	}
+	s.overlay.reindex()
 	s.indexes = slices.Delete(s.indexes, position, position+1)
 	w.scratch = slices.Delete(w.scratch, position, position+1)
 }
 
-// recordSet is a set of records. Most values of an index have few objects, for
-// which a slice takes less memory than a map. So the set begins as a slice, and
-// becomes a map when it outgrows MaxFew. At most one of the fields is set.
-type recordSet struct {
-	few  []*record // up to MaxFew
-	many map[*record]struct{}
+// memberSet holds what an index has under one value. Most values have few
+// objects, for which a slice takes less memory than a map. So the set begins as a
+// slice, and becomes a map when it outgrows MaxFew. At most one of the fields is
+// set.
+type memberSet[T comparable] struct {
+	few  []T // up to MaxFew
+	many map[T]struct{}
 }
 
-// MaxFew is the size above which a recordSet uses a map.
+type recordSet = memberSet[*record]
+
+// MaxFew is the size above which a memberSet uses a map.
 const MaxFew = 64
 
-func (s recordSet) len() int { return len(s.few) + len(s.many) }
+func (s memberSet[T]) len() int { return len(s.few) + len(s.many) }
 
-func (s recordSet) has(r *record) bool {
-	_, isInMany := s.many[r]
-	return isInMany || slices.Contains(s.few, r)
+func (s memberSet[T]) has(m T) bool {
+	_, isInMany := s.many[m]
+	return isInMany || slices.Contains(s.few, m)
 }
 
-// all iterates over the records, in no particular order.
-func (s recordSet) all(yield func(*record) bool) {
+// all iterates over the members, in no particular order.
+func (s memberSet[T]) all(yield func(T) bool) {
 	// One of the two is empty, so yield is never called again after it has returned
 	// false.
 	slices.Values(s.few)(yield)
 	maps.Keys(s.many)(yield)
 }
 
-// add adds a record that the set lacks.
-func (s *recordSet) add(r *record) {
+// add adds a member that the set lacks.
+func (s *memberSet[T]) add(m T) {
 	switch {
 	case s.many != nil:
-		s.many[r] = struct{}{}
+		s.many[m] = struct{}{}
 	case len(s.few) < MaxFew:
-		s.few = append(s.few, r)
+		s.few = append(s.few, m)
 	default:
-		s.many = map[*record]struct{}{r: {}}
+		s.many = map[T]struct{}{m: {}}
 		for _, member := range s.few {
 			s.many[member] = struct{}{}
 		}
@@ -303,8 +308,8 @@ func (s *recordSet) add(r *record) {
 	}
 }
 
-// remove removes a record, if the set has it.
-func (s *recordSet) remove(r *record) {
-	delete(s.many, r)
-	s.few = slices.DeleteFunc(s.few, func(member *record) bool { return member == r })
+// remove removes a member, if the set has it.
+func (s *memberSet[T]) remove(m T) {
+	delete(s.many, m)
+	s.few = slices.DeleteFunc(s.few, func(member T) bool { return member == m })
 }

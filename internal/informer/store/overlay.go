@@ -44,6 +44,8 @@ type overlay struct {
 	entries map[watch.Key]*assumption
 	// byVersion holds the entries and their older states, the lowest version first.
 	byVersion []*assumption
+	// byValue holds each entry under all the values in its field indexed.
+	byValue assumptionIndex
 	// bytes is the size of the objects in byVersion.
 	bytes int
 
@@ -80,14 +82,17 @@ type assumption struct {
 func (o *overlay) add(a *assumption) {
 	if o.entries == nil {
 		o.entries = map[watch.Key]*assumption{}
+		o.byValue = assumptionIndex{}
 	}
 	if replaced := o.entries[a.key]; replaced != nil {
 		a.older = replaced
 		replaced.newer = a
+		o.byValue.remove(replaced)
 		replaced.indexed = nil
 	}
 
 	o.entries[a.key] = a
+	o.byValue.add(a)
 	o.byVersion = slices.Insert(o.byVersion, o.positionOf(a.version+1), a)
 	o.bytes += sizeOf(a.object)
 
@@ -111,6 +116,7 @@ func (o *overlay) remove(a *assumption) {
 		a.newer.older = a.older
 	} else {
 		delete(o.entries, a.key)
+		o.byValue.remove(a)
 	}
 	o.bytes -= sizeOf(a.object)
 
@@ -301,6 +307,7 @@ func (s *Store) advance(to wire.Version) (skipped []Skipped) {
 	if len(o.entries) == 0 {
 		o.entries = nil
 		o.byVersion = nil
+		o.byValue = nil
 	}
 	s.pruneTombstones()
 	return skipped

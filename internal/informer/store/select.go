@@ -36,8 +36,8 @@ type Term struct {
 // once for each.
 //
 // Its cost depends on the number of records of the rarest term (see Count), and
-// on the number of assumptions. A term with many values may add the number of its
-// own records, but never multiplies the cost by its values.
+// likewise on that of assumptions. A term with many values may add the number of
+// its own records, but never multiplies the cost by its values.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -54,12 +54,9 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 		return len(objects) < limit
 	}
 
-	// Assumed objects are in no bucket, so each one must be tested. The terms are
-	// tested before the visibility, because they need no lookup of the key.
-	for _, a := range s.overlay.byVersion {
-		if a.newer != nil {
-			continue // readers see only the newest state of a key
-		}
+	// The terms are tested before the visibility, because they need no lookup of
+	// the key.
+	for a := range s.candidateAssumptions(terms) {
 		isMatch := a.object != nil && s.assumptionMatches(a, terms) && s.showsInsteadOfRecord(a)
 		if isMatch && !add(a.object) {
 			return objects

@@ -6,17 +6,16 @@ import (
 	"testing"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 )
 
 // numbered returns a store of count objects, whose versions begin at 1. The index
 // "name" has a bucket for each object, and "digit" has ten.
-func numbered(t *testing.T, count int) *Store {
+func numbered(t testing.TB, count int) (*Store, *Writer) {
 	s, w := New(Options{})
-	byName := func(dst []string, o *wire.Object) ([]string, error) { return append(dst, o.Key().Name), nil }
-	byDigit := func(dst []string, o *wire.Object) ([]string, error) { return append(dst, lastDigit(o)), nil }
-	for name, f := range map[string]IndexFunc{"name": byName, "digit": byDigit} {
+	for name, f := range numberIndexes {
 		if err := w.AddIndex(name, f); err != nil {
 			t.Fatal(err)
 		}
@@ -25,7 +24,12 @@ func numbered(t *testing.T, count int) *Store {
 	for n := range count {
 		w.Put(watchtest.Object(fmt.Sprintf("%d@%d", n, n+1)))
 	}
-	return s
+	return s, w
+}
+
+var numberIndexes = map[string]IndexFunc{
+	"name":  func(dst []string, o *wire.Object) ([]string, error) { return append(dst, o.Key().Name), nil },
+	"digit": func(dst []string, o *wire.Object) ([]string, error) { return append(dst, lastDigit(o)), nil },
 }
 
 func lastDigit(o *wire.Object) string {
@@ -46,13 +50,27 @@ func numbers(count int) (values []string) {
 // not be the rarest.
 func TestSelect_agreesWithAScan(t *testing.T) {
 	random := randtest.New(t)
-	s := numbered(t, 300)
+	s, w := numbered(t, 300)
 	some := func(count int) []string {
 		share := random.IntN(100)
 		return slices.DeleteFunc(numbers(count), func(string) bool { return random.IntN(100) > share })
 	}
 
-	for range 300 {
+	for round := range 300 {
+		// Own writes pile up, and now and then the watch delivers some.
+		version := 301 + round
+		w.Assume(watchtest.Object(fmt.Sprintf("%d@%d", random.IntN(400), version)))
+		if random.IntN(50) == 0 {
+			w.Advance(wire.ParseVersion(fmt.Sprint(version - 10)))
+		}
+
+		if random.IntN(50) == 0 {
+			// The indexes change places.
+			name := s.indexes[0].name
+			w.RemoveIndex(name)
+			must.Get(0, w.AddIndex(name, numberIndexes[name]))
+		}
+
 		names := some(random.IntN(1000))
 		digits := some(random.IntN(30))
 		want := slices.DeleteFunc(s.Snapshot(), func(o *wire.Object) bool {
@@ -73,14 +91,15 @@ func TestSelect_agreesWithAScan(t *testing.T) {
 // the value was looked up.
 func TestCount_looksUpNoMoreValuesThanThereAreBuckets(t *testing.T) {
 	term := Term{"name", slices.Repeat([]string{"7"}, 100_000)}
-	if lookups := numbered(t, 10).Count([]Term{term}); lookups != 1 {
+	s, _ := numbered(t, 10)
+	if lookups := s.Count([]Term{term}); lookups != 1 {
 		t.Errorf("the value was looked up %d times", lookups)
 	}
 }
 
 // Each candidate is looked up in each set of the result.
 func TestRecordsOf_mergesBucketsOnlyIfThatSavesLookups(t *testing.T) {
-	s := numbered(t, 1000)
+	s, _ := numbered(t, 1000)
 	for _, c := range []struct {
 		index                    string
 		values, candidates, sets int
@@ -93,5 +112,25 @@ func TestRecordsOf_mergesBucketsOnlyIfThatSavesLookups(t *testing.T) {
 		if got := len(s.recordsOf(&Term{c.index, numbers(c.values)}, c.candidates)); got != c.sets {
 			t.Errorf("%+v: got %d sets", c, got)
 		}
+	}
+}
+
+// BenchmarkSelect_aheadOfTheWatch selects ten objects while all objects have a
+// write that the watch has not delivered. Both sizes should take the same time.
+func BenchmarkSelect_aheadOfTheWatch(b *testing.B) {
+	for _, writes := range []int{400, 4000} {
+		b.Run(fmt.Sprint(writes), func(b *testing.B) {
+			s, w := numbered(b, writes)
+			for n := range writes {
+				w.Assume(watchtest.Object(fmt.Sprintf("%d@%d", n, writes+n+1)))
+			}
+
+			terms := []Term{{"digit", numbers(10)}, {"name", numbers(10)}}
+			for b.Loop() {
+				if got := len(s.Select(terms, 0)); got != 10 {
+					b.Fatalf("got %d objects; want 10", got)
+				}
+			}
+		})
 	}
 }
