@@ -1,6 +1,7 @@
 package hark
 
 import (
+	"context"
 	"reflect"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,8 +20,10 @@ type listQuery struct {
 }
 
 // newQuery returns the query for the objects of type t that match all options.
-func (c *Cache) newQuery(t reflect.Type, options []ListOption) (*manager.Query, error) {
-	all, err := c.unwrap().NewQuery(t)
+func (c *Cache) newQuery(
+	ctx context.Context, t reflect.Type, options []ListOption,
+) (*manager.Query, error) {
+	all, err := c.unwrap().NewQuery(ctx, t)
 	if err != nil {
 		return nil, err
 	}

@@ -132,6 +132,33 @@ func TestIgnoredRefusal_countsForAnInformer(t *testing.T) {
 	})
 }
 
+// readFromAnother makes the callback read from a controller that has not started yet.
+func (s *swallowing) readFromAnother() *hark.Controller[corev1.ConfigMap] {
+	other := hark.New(s.Manager(), rig.Idle)
+	s.list = func(ctx context.Context, _ *hark.Cache) error {
+		return rig.ErrorOf(hark.List[corev1.ConfigMap](ctx, other.Cache()))
+	}
+	return other
+}
+
+func TestIgnoredRefusal_countsForAControllerThatHasNotStarted(t *testing.T) {
+	forEachFinalCallback(t, func(t *testing.T, s *swallowing) {
+		other := s.readFromAnother()
+		s.start(t)
+		s.wantRepetition(t, func() { rig.Start(t, other) })
+	})
+}
+
+func TestIgnoredRefusal_isAcceptedIfThatControllerNeverStarts(t *testing.T) {
+	forEachFinalCallback(t, func(t *testing.T, s *swallowing) {
+		s.readFromAnother()
+		s.start(t)
+		s.trigger()
+		rig.Settle(10 * time.Minute)
+		rig.WantEqual(t, len(s.log.Logged("counts as done")), 1)
+	})
+}
+
 func TestIgnoredRefusal_isAcceptedAfterFiveMinutesOfTheFault(t *testing.T) {
 	forEachFinalCallback(t, func(t *testing.T, s *swallowing) {
 		s.start(t)

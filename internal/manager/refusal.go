@@ -53,9 +53,13 @@ func (c *Cache) noteRead(ctx context.Context, watched *watchedKind, err error) {
 		return
 	}
 	c.reconcile.NoteRead(err)
+	c.refusalsFor(ctx).Note(err, watched.isOptional())
+}
 
-	// A callback may read through Controller.Cache instead of its own.
-	cmp.Or(c.refusals, factory.RefusalsOf(ctx)).Note(err, watched.isOptional())
+// refusalsFor returns the refusals of the callback that is reading, or nil. It may
+// read through Controller.Cache instead of the Cache that it was given.
+func (c *Cache) refusalsFor(ctx context.Context) *factory.Refusals {
+	return cmp.Or(c.refusals, factory.RefusalsOf(ctx))
 }
 
 // checkIgnoredRefusal is called for a callback that has succeeded, and that nothing
