@@ -31,9 +31,9 @@ type SelectOptions struct {
 	Optional bool
 
 	// AllowStale is for a program that must keep working with a stale cache.
-	// Reads then also succeed while the watch has been failing for a long time,
-	// and the first list may come from the API server's cache if etcd does not
-	// answer.
+	// Reads then also succeed while the watch has been failing for a long time
+	// or has skipped an unreadable object, and the first list may come from the API
+	// server's cache if etcd does not answer.
 	AllowStale bool
 }
 

@@ -174,6 +174,36 @@ func TestGet_doesNotTakeASkippedObjectForAbsent(t *testing.T) {
 	}
 }
 
+func TestList_goesOnBesideASkippedObjectOnlyWithAllowStale(t *testing.T) {
+	for _, allowStale := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := rigWithConfigMaps(t, "a", "nameless").Through(eraseName)
+			var log rig.Starts
+			manager := w.ManagerWith(hark.ManagerOptions{
+				Cache: hark.CacheOptions{AllowStale: allowStale}, Logger: log.Logger(),
+			})
+			o := rig.Idle
+			o.Watches = []hark.Watch{
+				hark.Reads[unstructured.Unstructured]().OfKind(corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+			}
+			c := hark.New(manager, o)
+			rig.Start(t, c)
+			rig.Settle(time.Minute)
+
+			maps, err := hark.List[unstructured.Unstructured](t.Context(), c.Cache())
+			if allowStale {
+				rig.Must(t, err)
+				rig.WantEqual(t, len(maps), 1)
+			} else {
+				wantNotSynced(t, err)
+			}
+			if len(log.Logged("repair or delete")) == 0 {
+				t.Errorf("the log has no advice: %q", log.Logged(""))
+			}
+		})
+	}
+}
+
 // watchingTwoTeams returns the options of a controller with two Watches of Secrets.
 func watchingTwoTeams(o hark.Options[corev1.ConfigMap]) hark.Options[corev1.ConfigMap] {
 	o.Watches = []hark.Watch{
@@ -262,6 +292,43 @@ func TestMove_costsNoRequestUnlessTheObjectIsRead(t *testing.T) {
 		rig.Settle(10 * time.Minute)
 		rig.WantEqual(t, rig.CountRequests(w, rig.IsSmallList), 0)
 	})
+}
+
+func TestMove_costsOneRequestForManyRemovals(t *testing.T) {
+	for name, test := range map[string]struct{ others, removals, wantRequests int }{
+		"many removals":             {others: 1, removals: 200, wantRequests: 1},
+		"few removals among others": {others: 500, removals: 3, wantRequests: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, isLate := delayingBlue(rigWithConfigMaps(t, "a"))
+				red := func(n int) *corev1.Secret { return rig.Secret("default", fmt.Sprint("red-", n), "red") }
+				for n := range test.removals {
+					rig.Must(t, w.Create(t.Context(), red(n)))
+				}
+				for n := range test.others {
+					rig.Must(t, w.Create(t.Context(), rig.Secret("default", fmt.Sprint("blue-", n), "blue")))
+				}
+				c := hark.New(w.Manager(), watchingTwoTeams(rig.Idle))
+				rig.Start(t, c)
+				rig.Settle(time.Minute)
+				isLate.Store(true)
+				w.CloseWatches()
+				rig.Settle(5 * time.Second)
+
+				// One of the removals is a move, and the others are deletions.
+				moved := red(0)
+				rig.Must(t, w.Change(t.Context(), moved, func() { moved.Labels["team"] = "blue" }))
+				for n := 1; n < test.removals; n++ {
+					rig.Must(t, w.Delete(t.Context(), red(n)))
+				}
+				rig.Settle(time.Second)
+
+				rig.WantEqual(t, len(rig.List[corev1.Secret](t, c.Cache())), test.others+1)
+				rig.WantEqual(t, rig.CountRequests(w, rig.IsSmallList), test.wantRequests)
+			})
+		})
+	}
 }
 
 func TestScope_doesNotReadAsEmptyWhileItLeaves(t *testing.T) {

@@ -192,6 +192,9 @@ func hintFor(err error) string {
 		return ""
 	case reason.Type == watcherr.Forbidden:
 		return "grant the verbs list and watch on this resource by RBAC"
+	case reason.Type == watcherr.BadObject:
+		return "repair or delete the unreadable object; until then, " +
+			"lists and reads of absent objects wait, unless AllowStale is set"
 	case reason.Type == watcherr.Unauthorized:
 		return "the server does not accept the credentials; renew the token or the kubeconfig"
 	}

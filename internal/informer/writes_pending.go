@@ -183,6 +183,17 @@ func (w *watcher) replaceWritesByRelist() {
 // it.
 func (i *Informer) pendingWrites() []*PendingWrite { return *i.pending.Load() }
 
+// PossibleMoves returns the pending writes of a namespace whose Reason is
+// PossibleMove.
+func (i *Informer) PossibleMoves(namespace string) (moves []*PendingWrite) {
+	for _, p := range i.pendingWrites() {
+		if p.Reason == PossibleMove && p.Key.Namespace == namespace {
+			moves = append(moves, p)
+		}
+	}
+	return moves
+}
+
 // settle ends the pending writes that match.
 func (i *Informer) settle(matches func(*PendingWrite) bool) {
 	i.waitMu.Lock()
