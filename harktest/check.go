@@ -48,6 +48,8 @@ type Alarm struct {
 //   - an object that is missing, left over or not replaced;
 //   - another status, finalizer or state of Scenario.Outside;
 //   - a lost update;
+//   - a request that the controller's roles do not allow, if Scenario.Setup
+//     loads them with their bindings;
 //   - a controller that keeps failing or changes nothing without a fault, or
 //     that cannot run in virtual time.
 //
@@ -92,6 +94,7 @@ func Check(t *testing.T, s Scenario) Report {
 		c.tryEarlyDeletion(t, steps)
 	}
 
+	c.reportPermissions(t)
 	c.summarize(t)
 	return c.report
 }

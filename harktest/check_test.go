@@ -1320,6 +1320,17 @@ var failingChecks = map[string]struct {
 		": accepted: missing secrets/default/certificate after a crash",
 		"--- FAIL: TestFailingCheck/step-1-lose-response",
 	}},
+	"permissions": {func() harktest.Scenario {
+		s := withRBAC(living(creatingKey), operatorRBAC(readRule))
+		s.Accept = []string{"forbidden update configmaps"}
+		return s
+	}, []string{
+		"--- FAIL: TestFailingCheck ",
+		": accepted: forbidden requests",
+		"does not allow system:serviceaccount:ops:operator to:",
+		`- {apiGroups: [""], resources: [secrets], verbs: [create]}`,
+		`Accept: []string{"forbidden create secrets"}`,
+	}},
 	"step": {func() harktest.Scenario {
 		s := living(copySize)
 		s.Steps = s.Steps[1:]

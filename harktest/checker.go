@@ -37,7 +37,8 @@ type checker struct {
 // full scenario, and those that tryEarlyDeletion creates.
 type checkState struct {
 	*verdicts
-	documents documentCache
+	documents   documentCache
+	permissions permissionCheck
 
 	// skipsLatency is set once a run has stalled on a lock. All later runs then
 	// leave out most of the latency of requests: see trial.simulateLatency.
@@ -143,6 +144,7 @@ func (c *checker) play(t *testing.T, o trialOptions) *trial {
 		for _, f := range problemsOf(run) {
 			c.raise(t, f)
 		}
+		c.collectForbidden(t, run)
 	case stall.IsMutex() && !c.skipsLatency:
 		// The controller may hold a lock during a request. That stops the clock only
 		// if the request takes time, so try again without latency.

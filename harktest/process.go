@@ -145,7 +145,11 @@ func (p *process) send(request *http.Request) (*http.Response, error) {
 	}
 
 	ctx := service.WithAuthor(request.Context(), service.Controller)
-	return direct.RoundTrip(http.HandlerFunc(p.server.serve), request.WithContext(ctx))
+	response, err := direct.RoundTrip(http.HandlerFunc(p.server.serve), request.WithContext(ctx))
+	if err == nil {
+		p.recordPermissions(request, response.StatusCode)
+	}
+	return response, err
 }
 
 // read sends a get or a list, unless the plan, which says where the run has its

@@ -66,6 +66,10 @@ func (c *checker) playWithoutFaults(t *testing.T) *trial {
 			return nil
 		}
 
+		if variant == 0 {
+			c.chooseUser(run)
+			c.collectForbidden(t, run)
+		}
 		trials = append(trials, run)
 		runs = append(runs, &run.history)
 	}

@@ -21,8 +21,9 @@ import (
 // share in Setup.
 type Scenario struct {
 	// Setup is called before each run, on a new server. It loads CRDs and the
-	// objects that exist from the start, and resets the state of Outside. It may
-	// be nil.
+	// objects that exist from the start, and resets the state of Outside. If it
+	// loads the controller's roles and bindings, Check reports each request that
+	// they do not allow. It may be nil.
 	Setup func(*Server) error
 	// Controller runs the controller until ctx ends, as main would. All its
 	// clients must be made from config. It is called again after a crash, so it
@@ -53,6 +54,11 @@ type Scenario struct {
 	// such as that of another operator, until ctx ends. No faults are injected
 	// into it. It may be nil.
 	Others func(ctx context.Context, s *Server)
+	// User is the name under which the controller has its permissions, such as
+	// "system:serviceaccount:ops:operator". By default it is the ServiceAccount or
+	// user whom the bindings of Setup allow most of the controller's requests, and
+	// permissions are not checked if they allow none.
+	User string
 	// Settle is the virtual time from one step to the next, which must be enough
 	// for the controller to finish its work. 0 means 1 minute.
 	Settle time.Duration
@@ -65,8 +71,9 @@ type Scenario struct {
 	// stands for any text, and a field includes those below it.
 	Ignore []string
 	// Accept lists known defects, as a report names them: one symptom under one
-	// family of faults, such as "missing secrets/default/tls after a crash". They
-	// are logged, and do not fail the test. * stands for any text.
+	// family of faults, such as "missing secrets/default/tls after a crash", or a
+	// missing permission, such as "forbidden list secrets". They are logged, and do
+	// not fail the test. * stands for any text.
 	Accept []string
 }
 

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/rbac"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
@@ -117,6 +119,9 @@ type trialResults struct {
 	watched  map[string]bool    // the resources that the controller watched
 	isGone   map[types.UID]bool // the objects that were removed
 
+	loadedRBAC  []runtime.Object         // the roles and bindings of Scenario.Setup
+	permissions map[rbac.Permission]bool // what the controller's requests needed
+
 	hasFault    bool          // the fault of the plan was injected
 	faultAt     time.Duration // when that first happened
 	restartedAt time.Duration // when trialOptions.restartsAtEnd took effect, or 0
@@ -184,6 +189,7 @@ func (r *trial) init(ctx context.Context) {
 	r.watches = map[*openWatch]bool{}
 	r.isGone = map[types.UID]bool{}
 	r.watched = map[string]bool{}
+	r.permissions = map[rbac.Permission]bool{}
 	r.firstSent = map[requestID]time.Time{}
 	r.counts = map[requestID]int{}
 	r.history.Checkpoints = map[int]history.Checkpoint{}

@@ -64,13 +64,17 @@ func (r *trial) startServer() (err error) {
 }
 
 // setUp calls Scenario.Setup on a server that shares its parsed documents with
-// the other trials.
-func (r *trial) setUp(s *Server) error {
+// the other trials. It records the roles and bindings that Setup has loaded.
+func (r *trial) setUp(s *Server) (err error) {
 	s.documents = r.documents
 	if r.scenario.Setup == nil {
 		return nil
 	}
-	return r.scenario.Setup(s)
+	if err := r.scenario.Setup(s); err != nil {
+		return err
+	}
+	r.loadedRBAC, err = listRBAC(s)
+	return err
 }
 
 // admit completes an object before it is stored. old is nil for a creation. It

@@ -1,0 +1,121 @@
+package rbac
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/harktest/internal/httpapi"
+)
+
+// A Permission is what the server asks its authorizer about a request.
+type Permission struct {
+	Verb     string
+	Group    string
+	Resource string // with its subresource, as in "pods/status"
+	// Namespace is empty for all namespaces, or for a cluster-scoped resource.
+	Namespace string
+	// Name is empty unless the request is limited to one object.
+	Name string
+}
+
+// NeededFor returns the permissions that a request needs. code is the status of its
+// response. It returns none for what Kubernetes allows every user, such as discovery.
+func NeededFor(request *http.Request, code int) []Permission {
+	info := httpapi.InfoOf(request)
+	isSelfReview := strings.HasPrefix(info.Resource, "selfsubject") && strings.HasSuffix(info.Group, ".k8s.io")
+	if !info.IsResourceRequest() || isSelfReview {
+		return nil
+	}
+
+	p := Permission{
+		Verb:      info.Verb,
+		Group:     info.Group,
+		Resource:  strings.TrimSuffix(info.Resource+"/"+info.Subresource, "/"),
+		Namespace: info.Namespace,
+		Name:      info.Name,
+	}
+
+	// A RoleBinding can grant access to the Namespace that it is in.
+	if info.Group == "" && info.Resource == "namespaces" {
+		p.Namespace = info.Name
+	}
+
+	// resourceNames allow a list or a watch that selects one of these names.
+	if p.Name == "" && request.Method == http.MethodGet {
+		if selector, err := fields.ParseSelector(request.URL.Query().Get("fieldSelector")); err == nil {
+			p.Name, _ = selector.RequiresExactMatch("metadata.name")
+		}
+	}
+
+	// An apply or an update that creates the object needs both verbs.
+	if code == http.StatusCreated && p.Verb != "create" {
+		create := p
+		create.Verb = "create"
+		return []Permission{p, create}
+	}
+	return []Permission{p}
+}
+
+func (p Permission) rule() rbacv1.PolicyRule {
+	rule := rbacv1.PolicyRule{
+		Verbs:     []string{p.Verb},
+		APIGroups: []string{p.Group},
+		Resources: []string{p.Resource},
+	}
+	if p.Name != "" {
+		rule.ResourceNames = []string{p.Name}
+	}
+	return rule
+}
+
+// Action returns the verb and the resource, as in "patch deployments.apps/scale".
+func (p Permission) Action() string {
+	resource, subresource, _ := strings.Cut(p.Resource, "/")
+	qualified := schema.GroupResource{Group: p.Group, Resource: resource}.String()
+	return p.Verb + " " + strings.TrimSuffix(qualified+"/"+subresource, "/")
+}
+
+// FormatRules returns the rules that grant some permissions, in YAML, below headings
+// that say which role they belong in.
+func FormatRules(permissions []Permission) []string {
+	// The names of objects are left out, because a test has only examples. But bind
+	// without a name would let the controller make anybody an administrator.
+	verbs := map[Permission][]string{}
+	for _, p := range permissions {
+		verb := p.Verb
+		if verb != "bind" {
+			p.Name = ""
+		}
+		p.Verb = ""
+		verbs[p] = append(verbs[p], verb)
+	}
+
+	rules := map[string][]string{} // by namespace
+	for p, list := range verbs {
+		slices.Sort(list)
+		rule := fmt.Sprintf("apiGroups: [%q], resources: [%s], verbs: [%s]",
+			p.Group, p.Resource, strings.Join(slices.Compact(list), ", "))
+		if p.Name != "" {
+			rule += fmt.Sprintf(", resourceNames: [%q]", p.Name)
+		}
+		rules[p.Namespace] = append(rules[p.Namespace], "- {"+rule+"}")
+	}
+
+	var lines []string
+	for _, namespace := range slices.Sorted(maps.Keys(rules)) {
+		heading := "# in a ClusterRole with a ClusterRoleBinding"
+		if namespace != "" {
+			heading = "# in a role that is bound in the namespace " + namespace + ", or in all"
+		}
+		lines = append(lines, heading)
+		lines = append(lines, slices.Sorted(slices.Values(rules[namespace]))...)
+	}
+	return lines
+}

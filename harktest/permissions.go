@@ -1,0 +1,252 @@
+package harktest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/gocampus/hark/harktest/internal/history"
+	"github.com/gocampus/hark/harktest/internal/rbac"
+	"github.com/gocampus/hark/harktest/internal/service"
+)
+
+// This file compares the requests of a controller under Check with the roles and
+// bindings of the test. The server refuses nothing, so one test finds all missing
+// permissions, and also those that only the handling of a fault needs.
+
+// permissionCheck collects the forbidden requests of all runs.
+type permissionCheck struct {
+	// user is the controller's name in bindings. It is set after the first run, and
+	// stays empty if permissions are not checked.
+	user string
+	// forbidden maps each missing permission to the first subtest that needed it, or
+	// to "" if that was a run without a fault.
+	forbidden map[rbac.Permission]string
+	// missingRoles are bound to the user in the first run, but do not exist.
+	missingRoles []string
+}
+
+// listRBAC returns all roles and bindings of a server.
+func listRBAC(s *Server) (objects []runtime.Object, err error) {
+	err = errors.Join(
+		appendAll[*rbacv1.ClusterRole](s, &objects),
+		appendAll[*rbacv1.Role](s, &objects),
+		appendAll[*rbacv1.ClusterRoleBinding](s, &objects),
+		appendAll[*rbacv1.RoleBinding](s, &objects),
+	)
+	return objects, err
+}
+
+func appendAll[T Object](s *Server, objects *[]runtime.Object) error {
+	all, err := List[T](s, "")
+	for _, object := range all {
+		*objects = append(*objects, object)
+	}
+	return err
+}
+
+// recordPermissions records what a request has needed, unless the run is over.
+func (r *trial) recordPermissions(request *http.Request, code int) {
+	needed := rbac.NeededFor(request, code)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isOver {
+		return
+	}
+	for _, p := range needed {
+		r.permissions[p] = true
+	}
+}
+
+// loadedPolicy returns the roles and bindings of Scenario.Setup.
+func (r *trial) loadedPolicy() *rbac.Policy {
+	policy := &rbac.Policy{}
+	for _, object := range r.loadedRBAC {
+		policy.Add(object)
+	}
+	return policy
+}
+
+// chooseUser decides whose permissions the controller has, after a first run.
+//
+// Setup may also load bindings for others, or as input for the controller. So without
+// Scenario.User it takes the user who may send most of the requests, and nobody if no
+// user may send any. If the controller's own bindings are among them and are complete,
+// that choice cannot cause an alarm.
+func (c *checker) chooseUser(run *trial) {
+	policy := run.loadedPolicy()
+	c.permissions = permissionCheck{user: c.scenario.User, forbidden: map[rbac.Permission]string{}}
+	if c.permissions.user == "" {
+		c.permissions.user = mostPermitted(policy, run.permissions)
+	}
+
+	switch {
+	case c.permissions.user != "":
+		c.permissions.missingRoles = policy.MissingRoles(c.permissions.user)
+	case len(run.loadedRBAC) > 0:
+		c.note("permissions are not checked, because no loaded binding allows any request of the controller: " +
+			"load its roles and bindings, or set Scenario.User")
+	}
+}
+
+// mostPermitted returns the user who has most of the permissions, or "" if none has any.
+func mostPermitted(policy *rbac.Policy, permissions map[rbac.Permission]bool) (best string) {
+	most := 0
+	for _, user := range policy.Users() {
+		allowed := 0
+		for p := range permissions {
+			if policy.Allows(user, p) {
+				allowed++
+			}
+		}
+		if allowed > most {
+			best = user
+			most = allowed
+		}
+	}
+	return best
+}
+
+// collectForbidden records the requests of a run that the user may not send.
+//
+// A role or binding that appears during the run counts for all of it. A controller may
+// well be refused until a step has granted it access, and then try again.
+func (c *checker) collectForbidden(t *testing.T, run *trial) {
+	user := c.permissions.user
+	if user == "" {
+		return
+	}
+	policy := run.loadedPolicy()
+	policy.AssumeDefaultRoles()
+
+	needed := maps.Clone(run.permissions)
+	for _, change := range run.history.Changes {
+		if change.New == nil || !strings.HasSuffix(change.Resource, "."+rbacv1.GroupName) {
+			continue
+		}
+		object := change.New.Copy()
+		if p, isNeeded := policy.NeededToGrant(user, object); isNeeded && isGrantByController(change) {
+			needed[p] = true
+		}
+		policy.Add(object)
+	}
+
+	subtest := ""
+	if run.plan.fault != noFault {
+		subtest = path.Base(t.Name())
+	}
+	for p := range needed {
+		if _, isKnown := c.permissions.forbidden[p]; !isKnown && !policy.Allows(user, p) {
+			c.permissions.forbidden[p] = subtest
+		}
+	}
+}
+
+// isGrantByController reports whether the controller has written a role or a binding
+// in a way that the server checks for an escalation of privileges. It does not check a
+// change of only the finalizers or the owners.
+func isGrantByController(change history.Change) bool {
+	if change.Author != service.Controller {
+		return false
+	}
+	if change.Old == nil {
+		return true
+	}
+
+	before, after := change.Old.Copy().(Object), change.New.Copy().(Object)
+	for _, object := range []Object{before, after} {
+		object.SetFinalizers(nil)
+		object.SetOwnerReferences(nil)
+		object.SetManagedFields(nil)
+		object.SetResourceVersion("")
+	}
+	return after.GetDeletionTimestamp() == nil && !equality.Semantic.DeepEqual(before, after)
+}
+
+// reportPermissions adds an alarm for each verb and resource that is forbidden. It
+// fails t with one message for all those that are not accepted.
+func (c *checker) reportPermissions(t *testing.T) {
+	t.Helper()
+	check := &c.permissions
+	if check.user == "" {
+		return
+	}
+	c.report.Evidence = append(c.report.Evidence, "its requests were compared with the permissions of "+check.user)
+	for _, role := range check.missingRoles {
+		c.note("the %s is bound to the controller, but not loaded, so its rules are unknown", role)
+	}
+
+	byName := bySymptom(slices.Collect(maps.Keys(check.forbidden)))
+	var unaccepted []rbac.Permission
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		alarm := Alarm{
+			Name:     name,
+			Symptoms: []string{name},
+			Plan:     check.firstPlan(byName[name]),
+			Text:     check.describe(byName[name]),
+		}
+		c.addAlarm(alarm)
+		c.shownBy[name] = map[faultType]string{noFault: cmp.Or(alarm.Plan, path.Base(t.Name()))}
+
+		if c.accepts(name) {
+			t.Logf("accepted: %s", alarm.Text)
+		} else {
+			unaccepted = append(unaccepted, byName[name]...)
+		}
+	}
+	if len(unaccepted) > 0 {
+		t.Error(check.describe(unaccepted))
+	}
+}
+
+// bySymptom groups missing permissions by the name that Scenario.Accept lists.
+func bySymptom(permissions []rbac.Permission) map[string][]rbac.Permission {
+	groups := map[string][]rbac.Permission{}
+	for _, p := range permissions {
+		name := "forbidden " + p.Action()
+		groups[name] = append(groups[name], p)
+	}
+	return groups
+}
+
+// firstPlan returns a subtest that needs one of the permissions, or "" if a run
+// without a fault does.
+func (c *permissionCheck) firstPlan(permissions []rbac.Permission) string {
+	var plans []string
+	for _, p := range permissions {
+		plans = append(plans, c.forbidden[p])
+	}
+	return slices.Min(plans)
+}
+
+// describe returns the text of an alarm for some missing permissions.
+func (c *permissionCheck) describe(permissions []rbac.Permission) string {
+	byName := bySymptom(permissions)
+	names := slices.Sorted(maps.Keys(byName))
+
+	var requests []string
+	for _, name := range names {
+		line := byName[name][0].Action()
+		if plan := c.firstPlan(byName[name]); plan != "" {
+			line += ", only after a fault, as in " + plan
+		}
+		requests = append(requests, line)
+	}
+
+	return "forbidden requests" +
+		section("The loaded RBAC does not allow "+c.user+" to:", requests...) +
+		section("These roles are bound to it, but not loaded:", c.missingRoles...) +
+		section("Add these rules:", rbac.FormatRules(permissions)...) +
+		section("If the controller works without them, add to the Scenario:", fmt.Sprintf("Accept: %#v", names))
+}

@@ -1,0 +1,166 @@
+package harktest_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/harktest"
+)
+
+const (
+	readRule  = `{apiGroups: [""], resources: [configmaps, secrets], verbs: [list, watch]}`
+	writeRule = `{apiGroups: [""], resources: [configmaps, secrets], verbs: [create, update]}`
+)
+
+// clusterRBAC returns a ClusterRole, and its binding to a ServiceAccount in "ops".
+func clusterRBAC(account string, rules ...string) string {
+	return fmt.Sprintf(`---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: %[1]s}
+rules: [%[2]s]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: %[1]s}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: %[1]s}
+subjects: [{kind: ServiceAccount, namespace: ops, name: %[1]s}]
+`, account, strings.Join(rules, ", "))
+}
+
+func operatorRBAC(rules ...string) string { return clusterRBAC("operator", rules...) }
+
+// withRBAC returns the first step of a scenario, on a server with some manifests.
+func withRBAC(s harktest.Scenario, manifests string) harktest.Scenario {
+	s.Steps = s.Steps[:1]
+	s.Setup = func(s *harktest.Server) error {
+		_, err := s.Load(strings.NewReader(manifests))
+		return err
+	}
+	return s
+}
+
+func creatingKey(j job) error {
+	if err := j.create("key", nil); err != nil {
+		return err
+	}
+	return copySize(j)
+}
+
+func applyingKey(j job) error {
+	if j.has("key") {
+		return nil
+	}
+	_, err := j.api.Secrets("default").
+		Apply(j.ctx, applycore.Secret("key", "default"), metav1.ApplyOptions{FieldManager: "test"})
+	return err
+}
+
+// readingAfterConflict needs the permission get only after a fault.
+func readingAfterConflict(j job) error {
+	err := copySize(j)
+	if apierrors.IsConflict(err) {
+		_, _ = j.api.ConfigMaps("default").Get(j.ctx, "app", metav1.GetOptions{})
+	}
+	return err
+}
+
+// bindingEdit returns a scenario whose controller binds the ClusterRole edit.
+func bindingEdit() harktest.Scenario {
+	binding := &rbacv1.RoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: "team"},
+		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "edit"},
+	}
+	s := living(nil)
+	s.Controller = func(ctx context.Context, config *rest.Config) error {
+		bindings := kubernetes.NewForConfigOrDie(config).RbacV1().RoleBindings("default")
+		return onClientGo(func(job) error {
+			_, err := bindings.Create(ctx, binding.DeepCopy(), metav1.CreateOptions{})
+			if apierrors.IsAlreadyExists(err) {
+				return nil
+			}
+			return err
+		})(ctx, config)
+	}
+	return s
+}
+
+func TestCheck_reportsForbiddenRequests(t *testing.T) {
+	const (
+		patchRule    = `{apiGroups: [""], resources: [secrets], verbs: [patch]}`
+		podRule      = `{apiGroups: [""], resources: [pods], verbs: [get]}`
+		bindingsRule = `{apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], verbs: [create]}`
+	)
+
+	named := withRBAC(living(copySize), operatorRBAC(readRule)+clusterRBAC("backup", readRule, writeRule))
+	named.User = "system:serviceaccount:ops:operator"
+
+	grantedLater := withRBAC(living(copySize), operatorRBAC(readRule))
+	grantedLater.Steps = append(grantedLater.Steps, harktest.ChangeStep("grant",
+		&rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "operator"}},
+		func(r *rbacv1.ClusterRole) { r.Rules[0].Verbs = []string{"update"} }))
+
+	for name, c := range map[string]struct {
+		scenario harktest.Scenario
+		alarms   []string
+		text     string // in the first alarm, or else in the notes
+	}{
+		"all are allowed": {withRBAC(living(creatingKey), operatorRBAC(readRule, writeRule)), nil, ""},
+		"no writes": {
+			withRBAC(living(creatingKey), operatorRBAC(readRule)),
+			[]string{"forbidden create secrets", "forbidden update configmaps"},
+			"namespace default, or in all\n" + `    - {apiGroups: [""], resources: [secrets], verbs: [create]}`,
+		},
+		"an apply that creates": {
+			withRBAC(living(applyingKey), operatorRBAC(readRule, patchRule)),
+			[]string{"forbidden create secrets"}, "",
+		},
+		"only after a fault": {
+			withRBAC(living(readingAfterConflict), operatorRBAC(readRule, writeRule)),
+			[]string{"forbidden get configmaps"}, "only after a fault, as in step-1-",
+		},
+		"a binding that grants more": {
+			withRBAC(bindingEdit(), operatorRBAC(readRule, bindingsRule)),
+			[]string{"forbidden bind clusterroles.rbac.authorization.k8s.io"},
+			`resources: [clusterroles], verbs: [bind], resourceNames: ["edit"]}`,
+		},
+		"a second account does not fill the gap": {
+			withRBAC(living(creatingKey), operatorRBAC(readRule, strings.Replace(writeRule, ", update", "", 1))+
+				clusterRBAC("backup", strings.Replace(writeRule, "create, ", "", 1))),
+			[]string{"forbidden update configmaps"}, "ops:operator to:",
+		},
+		"a named user":           {named, []string{"forbidden update configmaps"}, "ops:operator to:"},
+		"a step grants the rest": {grantedLater, nil, ""},
+		"only the bindings of others": {
+			withRBAC(living(copySize), clusterRBAC("app", podRule)), nil, "permissions are not checked",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.scenario.Accept = []string{"forbidden *"}
+			report := harktest.Check(t, c.scenario)
+
+			hasName := func(a harktest.Alarm, want string) bool { return a.Name == want }
+			if !slices.EqualFunc(report.Alarms, c.alarms, hasName) {
+				t.Fatalf("want %q", c.alarms) // the log has the alarms
+			}
+
+			text := strings.Join(report.Notes, "\n")
+			if len(report.Alarms) > 0 {
+				text = report.Alarms[0].Text
+			}
+			if !strings.Contains(text, c.text) {
+				t.Errorf("want %q in:\n%s", c.text, text)
+			}
+		})
+	}
+}
