@@ -205,6 +205,45 @@ func TestUse_cachesOnlyTheShardOfTheFactory(t *testing.T) {
 	}
 }
 
+// Shards by UID give an object that is created again to another replica.
+func TestUse_dropsAnObjectWhoseSuccessorIsInAnotherShard(t *testing.T) {
+	half := sharding.NewSelector(sharding.ShardRangeRequirement{
+		Key:   "object.metadata.uid",
+		Start: "0x0000000000000000",
+		End:   "0x8000000000000000",
+	})
+	for _, b := range contract.Wrapped {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, contract.Hark)
+			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
+			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, half}, w.Client.CoreV1().ConfigMaps(""), nil))
+			store := w.Factory.Core().V1().ConfigMaps().Informer().GetStore()
+
+			createInShard := func(isWanted bool) {
+				for {
+					object := contract.Object("a=1")
+					rig.Must(t, w.Server.Create(w.Context(), object))
+					if isInShard, _ := half.Matches(object); isInShard == isWanted {
+						return
+					}
+					rig.Must(t, w.Server.Drop(object))
+				}
+			}
+			createInShard(true)
+			w.Start()
+			contract.Expect(t, "[default/a]", store.ListKeys())
+
+			up := w.Server.GoDown()
+			rig.Must(t, w.Server.Drop(contract.Object("a")))
+			createInShard(false)
+			w.Server.Compact()
+			rig.Must(t, up())
+			rig.Settle(time.Minute)
+			contract.Expect(t, "[]", store.ListKeys())
+		})
+	}
+}
+
 func TestUse_logsOnceIfItLacksTheLowPeak(t *testing.T) {
 	const text = "can need more memory than in client-go"
 	contract.OnBoth(t, contract.Backends, func(w *contract.World) {

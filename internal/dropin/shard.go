@@ -9,7 +9,7 @@ import (
 
 // An informer with a shard selector asks the server for its shard. An older server
 // ignores that parameter, so the informer also tests each object itself, as
-// client-go does for events.
+// client-go does.
 
 // selectShard adds the informer's shard selector to a request.
 func (s *source) selectShard(o *metav1.ListOptions) {
