@@ -151,7 +151,7 @@ bench: ## Hark beside its peers; writes docs/reference/benchmarks.md; ROWS=REGEX
 bench-replicas: # several processes for one controller; writes docs/reference/benchmarks-replicas.md
 	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/reference/benchmarks-replicas.md
 
-images: ## the images of the README; needs kubectl, Chromium and a font for Chinese
+images: ## the images of the docs; needs kubectl, Chromium and a font for Chinese
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 

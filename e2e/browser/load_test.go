@@ -89,7 +89,7 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 	p.says(".answer", "keys are ahead of it")
 }
 
-// With -pictures, this test takes the screenshots for the READMEs.
+// With -pictures, this test takes the screenshots for the docs.
 func TestOverview_showsALiveOperator(t *testing.T) {
 	o := newOperator(t)
 	defer o.stop()

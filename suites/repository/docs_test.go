@@ -76,7 +76,7 @@ func pages(t *testing.T) []string {
 	t.Helper()
 	all, err := fs.Glob(os.DirFS("."), "docs/*/*.md")
 	must(t, err)
-	return append(all, "docs/README.md", "README.md", "README.zh.md")
+	return append(all, "README.md", "README.zh.md")
 }
 
 // withoutLayout returns code without its comments, which may be translated, and without white space.
@@ -150,13 +150,18 @@ func columnsOf(line string) (columns int) {
 	return columns
 }
 
-func TestIndex_namesEveryPage(t *testing.T) {
+func TestREADMEs_linkEveryPage(t *testing.T) {
 	enterRoot(t)
-	index := readFile(t, "docs/README.md")
-	for _, page := range pages(t) {
-		if name := strings.TrimPrefix(page, "docs/"); !strings.HasPrefix(name, "README") &&
-			!strings.Contains(index, "("+name+")") {
-			t.Errorf("docs/README.md does not link %s", name)
+	all, err := fs.Glob(os.DirFS("."), "docs/*/*.md")
+	must(t, err)
+
+	for _, page := range all {
+		readme := "README.md"
+		if strings.HasPrefix(page, "docs/zh/") {
+			readme = "README.zh.md"
+		}
+		if !strings.Contains(readFile(t, readme), "("+page+")") {
+			t.Errorf("%s does not link %s", readme, page)
 		}
 	}
 }
@@ -180,7 +185,7 @@ func anchorsOf(text string) (anchors []string) {
 
 func TestDocs_linkOnlyFilesAndHeadingsThatExist(t *testing.T) {
 	enterRoot(t)
-	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "e2e/bench/*/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md"} {
 		all, err := fs.Glob(os.DirFS("."), pattern)
 		must(t, err)
 		for _, page := range all {

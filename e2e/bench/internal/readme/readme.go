@@ -1,6 +1,6 @@
-// Package readme generates the tables in the project's READMEs and in the guide
-// for client-go from the results in docs/reference/benchmarks.md, so that they show no
-// figure that was not measured.
+// Package readme generates the tables in the project's READMEs and in the page on
+// performance from the results in docs/reference/benchmarks.md, so that they show
+// no figure that was not measured.
 package readme
 
 import (
@@ -28,9 +28,9 @@ var templates embed.FS
 
 // documents has the name of each document's template, by the document's path.
 var documents = map[string]string{
-	"README.md":               "readme.tmpl",
-	"README.zh.md":            "readme.zh.tmpl",
-	"docs/start/client-go.md": "habits.tmpl",
+	"README.md":                     "readme.tmpl",
+	"README.zh.md":                  "readme.zh.tmpl",
+	"docs/reference/performance.md": "habits.tmpl",
 }
 
 // expand puts the figures into a template. It shows a dash for a row that is not

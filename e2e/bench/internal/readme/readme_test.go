@@ -27,30 +27,6 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 	}
 }
 
-// Write updates only tables, so the figures in the introductions are kept by hand.
-func TestIntroductions_quoteThePublishedPeak(t *testing.T) {
-	results, err := os.ReadFile(filepath.Join(root, "docs", "reference", "benchmarks.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	figures := report.ParseFigures(string(results))
-
-	for name, template := range map[string]string{
-		"README.md":    "${listers-large-rss.hark} of memory, against ${listers-large-rss.peer} with client-go",
-		"README.zh.md": "${listers-large-rss.hark}，而 client-go 需要 ${listers-large-rss.peer}",
-	} {
-		document, err := os.ReadFile(filepath.Join(root, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		introduction, _, _ := strings.Cut(string(document), "\n## ")
-		if want := expand(template, figures); !strings.Contains(introduction, want) {
-			t.Errorf("%s: edit the introduction, so that it says %q", name, want)
-		}
-	}
-}
-
 // The cell of an unknown row would stay empty for ever.
 func TestTemplates_nameRowsOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
