@@ -43,7 +43,7 @@ import (
 )
 
 // difference is a known difference from controller-runtime's metrics.
-// docs/start/from-controller-runtime.md must have it too.
+// observe/metrics/doc.go must have it too.
 type difference struct {
 	sides  string // a regular expression for the names of programs
 	series string // a regular expression for the start of the keys of a scrape

@@ -44,7 +44,12 @@ type WrapOptions struct {
 	// from the cache changes or is deleted, when a missing one is created, and
 	// when one enters or leaves a list. So the kind needs no watch, index or
 	// mapping function. A read is tracked only if you pass it the context that
-	// Reconcile received.
+	// Reconcile received, but may come from any cache of this package.
+	//
+	// Reads also helps if you watch a kind with OnlyMetadata, but read its whole
+	// objects. Those come from a second watch, so with or without Hark, a reconcile
+	// may read an object that is older than its event. If the kind is named here,
+	// the reconcile runs again when the second watch catches up.
 	Reads []client.Object
 
 	// OnDemand is like Reads, but the cache watches only the metadata of these

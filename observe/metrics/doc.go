@@ -7,11 +7,9 @@
 // # Metrics shared with controller-runtime
 //
 // The following metrics have the same names, labels, types and buckets as in
-// controller-runtime, so existing dashboards and alerts keep working. The few
-// differences are listed in
-// https://github.com/gocampus/hark/blob/main/docs/start/from-controller-runtime.md.
-// If the registry already has metrics with these names, Hark adds the prefix
-// "hark_" to its own.
+// controller-runtime, so existing dashboards and alerts keep working. If the
+// registry already has metrics with these names, Hark adds the prefix "hark_" to
+// its own.
 //
 //	controller_runtime_reconcile_total{controller,result}
 //	    result: success, error, requeue_after, requeue
@@ -42,8 +40,29 @@
 // and have dashboards that query the *_bucket series, as kubebuilder's do, set
 // always_scrape_classic_histograms in Prometheus.
 //
-// For the series process_… and go_…, add the collectors of
-// github.com/prometheus/client_golang/prometheus/collectors to the registry.
+// # Differences from controller-runtime
+//
+// A controller is named after its kind in lower case, as in controller-runtime,
+// and the metrics of leader election have the name in replicas.Options.Name. With
+// hark.Manager, these series differ:
+//
+//   - For process_… and go_…, add the collectors of
+//     github.com/prometheus/client_golang/prometheus/collectors to the registry.
+//     "hark run --health" always exports them.
+//   - certwatcher_… and the metrics of webhooks are missing, because Hark has no
+//     webhook server.
+//   - controller_runtime_… and workqueue_… exist from the start, with the value 0,
+//     even on a standby. So identify the leader by leader_election_master_status,
+//     and not by the presence of these series.
+//   - rest_client_requests_total needs [CountRequests]. Its counts differ because
+//     the requests do. For example, Hark creates no Event when it becomes the leader.
+//   - The result "requeue" stays at 0, because Hark has no Result.Requeue. With
+//     "hark run", it counts how often the program asks for a retry.
+//   - controller_runtime_terminal_reconcile_errors_total also counts the objects
+//     that reach QueueOptions.MaxTries.
+//
+// An operator on harkctrl differs only in the additional metrics below, and in the
+// counts of rest_client_requests_total.
 //
 // # Additional metrics
 //
