@@ -17,11 +17,22 @@ import "github.com/gocampus/hark/internal/encoding/view"
 // Write with a patch. An Update with the content of a view would erase all other
 // fields.
 //
-// A field has the type that it has in K, or a smaller one of the same shape: a
-// struct with fewer fields or with some keys of a map, a string for a named
-// string type, or a value for a pointer. A wrong name or type is an error at
-// the start. For a kind without a Go type, K is unstructured.Unstructured, and
-// the fields are checked against the server's OpenAPI schema.
+// A field has the type that it has in K, or a smaller one of the same shape. A
+// wrong name or type is an error at the start. The smaller types are:
+//
+//   - for a struct, or a slice or map of structs, the same with fewer fields;
+//   - for a map, such as the labels, a struct with a field for each key that you need;
+//   - for a named string or number type, a string, or a number of the same size;
+//   - for a pointer, its element type, which is zero if the field is missing.
+//
+// If the kind has no Go type, or that type has its own UnmarshalJSON, K is
+// unstructured.Unstructured. You must then name the kind, with hark.Options.GVK or
+// hark.Watch.OfKind, and the fields are checked against the server's OpenAPI schema.
+// Each must be able to hold every value that the schema allows, so an int32 does not
+// do for an int64, nor a string for an int-or-string. Fields with their own
+// UnmarshalJSON are not checked, and neither are parts of the schema that allow
+// unknown fields. If the server has no schema for the kind, Hark logs that it could
+// not check the view.
 type View[K any] struct {
 	marker[K]
 }

@@ -69,7 +69,7 @@ func Permanent(err error) error { return core.Permanent(err) }
 // like any other. If err is nil, or delay is 0 or less, RetryAfter returns err.
 //
 // The mark has no effect inside apimachinery's Aggregate. See
-// https://github.com/gocampus/hark/blob/main/docs/guide/order.md#several-errors-at-once.
+// https://github.com/gocampus/hark/blob/main/docs/reference/rare-cases.md#several-errors-at-once.
 func RetryAfter(err error, delay time.Duration) error { return core.RetryAfter(err, delay) }
 
 // When a Pool cancels the context of a run, context.Cause matches one of these
