@@ -48,6 +48,11 @@ func (e *NoConfigError) Unwrap() error { return e.Err }
 // tokens come from an exec plugin or an OIDC auth provider never do that, so they
 // need a restart if the kubeconfig gets a new CA or user.
 //
+// Add wrappers with the configuration's Wrap method, because a new certificate, CA
+// or plugin needs new connections, which cannot pass through a custom Transport. If
+// you give a copy another user's credentials, clear its token too, or it gets the
+// renewed one.
+//
 // The configuration has no client-side rate limit, as in controller-runtime.
 // Set its QPS and Burst for one; client-go's default is 5 requests a second.
 //
