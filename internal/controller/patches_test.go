@@ -56,7 +56,10 @@ func testFamily(t *testing.T, o hark.ManagerOptions, test func(*family)) {
 			return err
 		}
 		o.Logger = f.log.Logger()
-		f.controller = hark.New(f.ManagerWith(o), rig.Calling(new(rig.Lines), reconcile, hark.Owns[corev1.Secret]()))
+
+		// No event of a Secret queues the key, so only the end of its wait can.
+		secrets := hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, nil })
+		f.controller = hark.New(f.ManagerWith(o), rig.Calling(new(rig.Lines), reconcile, secrets))
 		rig.Start(t, f.controller)
 		rig.Settle(time.Minute)
 		test(f)

@@ -40,6 +40,9 @@ type watchedKind struct {
 
 	// objects serves Get and List.
 	objects objectReader
+
+	// strangers is cached.Kind.Strangers.
+	strangers *reads.Kind
 }
 
 // objectReader reads the objects of one kind. cached.Kind implements it with
@@ -62,6 +65,20 @@ func (k *watchedKind) isOptional() bool {
 func (k *watchedKind) isTracked() bool {
 	return k.onDemand || slices.ContainsFunc(k.watches, func(w Watch) bool { return w.Reads })
 }
+
+// isOwned reports whether the objects of the kind are children: see hark.Owns.
+func (k *watchedKind) isOwned() bool {
+	return slices.ContainsFunc(k.watches, func(w Watch) bool { return w.Owns })
+}
+
+// tracksStrangers reports whether the kind needs cached.Kind.Strangers. With hark.Reads
+// it does not, because all reads are tracked then.
+func (k *watchedKind) tracksStrangers() bool {
+	return k.isOwned() && !slices.ContainsFunc(k.watches, func(w Watch) bool { return w.Reads })
+}
+
+// currentKind returns what discovery says about the kind, also if it is optional.
+func (k *watchedKind) currentKind() kube.Kind { return k.informers[0].Source.Kind() }
 
 // normalizeKey removes the namespace from a key of a cluster-scoped kind, as
 // controller-runtime does.

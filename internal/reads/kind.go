@@ -203,16 +203,26 @@ func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 	// A list is affected if the object was in it, or is in it now.
 	oldLists := k.listsWith(before)
 	newLists := k.listsWith(after)
-	reads := slices.Concat(oldLists, newLists)
+	return k.tracker.keysOf(slices.Concat(oldLists, newLists, k.getsOf(e.Key))), err
+}
 
-	// Add the Get of this very object, if a key has made it.
-	t := k.tracker
-	t.mu.Lock()
-	if r := t.reads[k.objectID(e.Key)]; r != nil {
-		reads = append(reads, r)
+// Getters is like Readers, but ignores lists, and so needs only the object's name.
+func (k *Kind) Getters(name watch.Key) []resourcekey.Key {
+	gets := k.getsOf(name)
+	if len(gets) == 0 {
+		return nil
 	}
-	t.mu.Unlock()
-	return t.keysOf(reads), err
+	return k.tracker.keysOf(gets)
+}
+
+// getsOf returns the read that gets an object, if a key has made it.
+func (k *Kind) getsOf(name watch.Key) []*read {
+	k.tracker.mu.Lock()
+	defer k.tracker.mu.Unlock()
+	if r := k.tracker.reads[k.objectID(name)]; r != nil {
+		return []*read{r}
+	}
+	return nil
 }
 
 // ReadersOfChangedLists is like Readers, but only for the lists that the object

@@ -54,7 +54,7 @@ var layers = [][]string{
 	{"internal/election", "internal/controller/keystate", "internal/controller/report"},
 	{"replicas", "internal/controller"},
 	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/tracking"},
-	{"internal/controller/cached"},
+	{"internal/controller/cached", "internal/apply"},
 	{"internal/manager"},
 	{"."},
 
@@ -117,7 +117,8 @@ func TestImports_followTheLayers(t *testing.T) {
 				t.Errorf("%s imports %s, which is not below it", dir, imported)
 			case isOwn && isAlwaysLinked && slices.Contains(optional, otherEntry):
 				t.Errorf("%s imports %s, which must stay optional", dir, imported)
-			case strings.HasPrefix(imported, "sigs.k8s.io/structured-merge-diff/"):
+			// Package apply passes none of its types to Kubernetes' code, so its version may differ.
+			case strings.HasPrefix(imported, "sigs.k8s.io/structured-merge-diff/") && dir != "internal/apply":
 				t.Errorf("%s imports %s, whose major version differs "+
 					"between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):

@@ -10,8 +10,8 @@
 // and go on its informers and its Elector (guest_test.go). In a quarter of the
 // seeds, namespaces or the shards of a divided cache come and go too
 // (scope_test.go). The flag -scoped adds them to every seed. Some seeds begin
-// with probes, which measure exact times and requests (probe_test.go). Only
-// adapter_test.go uses the controller's API.
+// with probes, which measure exact times and requests (probe_test.go). Of these files,
+// only adapter_test.go uses the controller's API.
 //
 // The checker (check_test.go) compares what the reconciles have read with what
 // the server has stored (history_test.go). The controller is "at rest" when all
@@ -101,6 +101,11 @@
 //
 // A second, smaller random test has lists that stay slow to the end, and demands
 // that the replicas stop moving their Leases and do the work (slowlists_test.go).
+//
+// A third one runs a controller that writes with Apply and UpdateStatus
+// (children_test.go). It demands that no write adopts an object, reaches a newer
+// object of the same name or undoes another writer's status, that all drift is
+// repaired at rest, and that a restart then sends no write.
 //
 // A seed does not fix the order of goroutines, or the jitter of backoffs. So
 // SEED runs its seed up to 20 times, until it fails.

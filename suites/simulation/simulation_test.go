@@ -116,3 +116,26 @@ func report(t *testing.T, seed uint64, h *history) {
 	}
 	t.Error(strings.Join(lines, "\n"))
 }
+
+// runSmallSimulation runs some seeds of a test beside the main simulation. It counts
+// each failed seed as the given violation.
+func runSmallSimulation(t *testing.T, count uint64, violation string, simulate func(*testing.T, random)) {
+	first := uint64(1)
+	last := randtest.Scaled(count)
+	if seed, ok := randtest.Requested(t); ok {
+		first = seed
+		last = seed
+	}
+
+	for seed := first; seed <= last; seed++ {
+		passed := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Logf("make simulate SEED=%d", seed)
+			synctest.Test(t, func(t *testing.T) { simulate(t, newRandom(seed, 0)) })
+		})
+		if !passed {
+			results.Lock()
+			results.seeds[violation] = append(results.seeds[violation], seed)
+			results.Unlock()
+		}
+	}
+}

@@ -1,14 +1,10 @@
 package simulation
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gocampus/hark/harktest"
-	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -17,28 +13,11 @@ import (
 // Here the lists of all replicas stay slow to the end, so giving the Leases to
 // another replica never helps, and has to stop.
 func TestReplicas_settleWhileListsStaySlow(t *testing.T) {
-	first := uint64(1)
-	last := randtest.Scaled(max(*seeds/50, 60)) // a seed takes longer than one of the main simulation
-	if seed, ok := randtest.Requested(t); ok {
-		first = seed
-		last = seed
-	}
-
-	for seed := first; seed <= last; seed++ {
-		passed := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Logf("make simulate SEED=%d", seed)
-			synctest.Test(t, func(t *testing.T) { simulateSlowLists(t, rand.New(rand.NewPCG(seed, 0))) })
-		})
-		if !passed {
-			const violation = "slow lists keep the replicas from working"
-			results.Lock()
-			results.seeds[violation] = append(results.seeds[violation], seed)
-			results.Unlock()
-		}
-	}
+	// A seed takes longer than one of the main simulation.
+	runSmallSimulation(t, max(*seeds/50, 60), "slow lists keep the replicas from working", simulateSlowLists)
 }
 
-func simulateSlowLists(t *testing.T, random *rand.Rand) {
+func simulateSlowLists(t *testing.T, random random) {
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(random.Int64N(int64(limit))) }
 
 	shards := 2 + random.IntN(5)

@@ -1,0 +1,275 @@
+package apply
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
+	"sigs.k8s.io/structured-merge-diff/v6/value"
+
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
+)
+
+// An apply changes nothing if its manager owns exactly the fields that the
+// configuration has, and these have its values and its order. No schema is needed to
+// see that, because the manager's entry in managedFields shows how the server has
+// divided the previous configuration:
+//
+//	f:spec:                   a map whose fields are owned one by one
+//	  f:selector: {}          a value that is owned as a whole
+//	  f:ports:                a list whose items are identified by some fields
+//	    k:{"port":80}:
+//	      f:port: {}
+//
+// A field that the entry lacks is new, or somebody else has changed it. A field that
+// only the entry has would be removed. Whatever does not fit counts as a difference.
+
+// IsApplied reports whether it is certain that applying c as a field manager would
+// not change an object. goType is the type in which the object is cached.
+func (c *Config) IsApplied(manager string, object *wire.Object, goType reflect.Type) bool {
+	if object.IsMasked() {
+		return false
+	}
+	live, entries, err := c.decode(object, goType)
+	if err != nil {
+		return false
+	}
+	own, others, ok := c.ownership(manager, entries)
+	if !ok {
+		return false
+	}
+
+	// Nobody owns the fields that identify an object.
+	given := c.withMetadata(func(metadata map[string]any) {
+		delete(metadata, "name")
+		delete(metadata, "namespace")
+	})
+	delete(given, "apiVersion")
+	delete(given, "kind")
+
+	root := node{given: given, stored: given, live: live, own: own, others: others}
+	if root.matchesMap() {
+		return true
+	}
+
+	// The server stores a built-in kind through its Go type, which drops fields such as
+	// hostNetwork: false, and turns the quantity 0.5 into 500m.
+	if object.Encoding() != wire.Protobuf {
+		return false
+	}
+	root.stored, err = storedForm(c.fields, goType)
+	return err == nil && root.matchesMap()
+}
+
+// decode returns the fields of an object, and its managedFields. JSON does not pass
+// through goType, which may lack some fields of a custom resource.
+func (c *Config) decode(
+	object *wire.Object, goType reflect.Type,
+) (fields map[string]any, entries []metav1.ManagedFieldsEntry, err error) {
+	var into any = new(unstructured.Unstructured)
+	if object.Encoding() == wire.Protobuf {
+		into = reflect.New(goType).Interface()
+	}
+	if err := codec.Decode(c.Kind.GVK, object, into); err != nil {
+		return nil, nil, err
+	}
+
+	if metadata, ok := into.(metav1.Object); ok {
+		entries = metadata.GetManagedFields()
+		metadata.SetManagedFields(nil) // converting them would take the most time
+	}
+	fields, err = runtime.DefaultUnstructuredConverter.ToUnstructured(into)
+	return fields, entries, err
+}
+
+// storedForm returns fields after a round trip through a Go type. It fails if the
+// type lacks one of them.
+func storedForm(fields map[string]any, goType reflect.Type) (map[string]any, error) {
+	const refusesUnknownFields = true
+	converter, typed := runtime.DefaultUnstructuredConverter, reflect.New(goType).Interface()
+	if err := converter.FromUnstructuredWithValidation(fields, typed, refusesUnknownFields); err != nil {
+		return nil, err
+	}
+	return converter.ToUnstructured(typed)
+}
+
+// ownership returns the fields that a manager has applied, and those of all other
+// entries. ok is false unless it has applied them in the API version of c.
+func (c *Config) ownership(
+	manager string, entries []metav1.ManagedFieldsEntry,
+) (own *fieldpath.Set, others []*fieldpath.Set, ok bool) {
+	for _, entry := range entries {
+		// The status subresource owns nothing that a configuration could conflict with,
+		// and its entries are large.
+		if entry.Subresource == "status" {
+			continue
+		}
+
+		set := &fieldpath.Set{}
+		if entry.FieldsV1 == nil || set.FromJSON(bytes.NewReader(entry.FieldsV1.GetRawBytes())) != nil {
+			return nil, nil, false
+		}
+
+		isOwn := entry.Manager == manager && entry.Operation == metav1.ManagedFieldsOperationApply
+		if isOwn && entry.Subresource == "" {
+			own = set
+			ok = entry.APIVersion == c.Kind.GVK.GroupVersion().String()
+		} else {
+			others = append(others, set)
+		}
+	}
+	return own, others, ok
+}
+
+// A node is one place in an object, such as spec.ports.
+type node struct {
+	given  any // what the configuration has there
+	stored any // the same, as the server would store it
+	live   any // what the object has there
+
+	// own holds the manager's fields below the node, and others those of each other
+	// manager that has any. own is nil if there are none.
+	own    *fieldpath.Set
+	others []*fieldpath.Set
+
+	// isShared says that another manager owns the node itself.
+	isShared bool
+}
+
+// absent is the value of a node that does not exist, as opposed to null.
+type absent struct{}
+
+// child returns the node below n with the given values. isOwned is false if the
+// manager owns neither that node, nor anything below it.
+func (n *node) child(at fieldpath.PathElement, given, stored, live any) (child node, isOwned bool) {
+	child = node{given: given, stored: stored, live: live}
+	child.own, isOwned = n.own.Children.Get(at)
+	for _, other := range n.others {
+		child.isShared = child.isShared || other.Members.Has(at)
+		if below, ok := other.Children.Get(at); ok {
+			child.others = append(child.others, below)
+		}
+	}
+	return child, isOwned || n.own.Members.Has(at)
+}
+
+func (n *node) matches() bool {
+	if n.own == nil {
+		return n.matchesWhole()
+	}
+	if _, isList := n.given.([]any); isList {
+		return n.matchesList()
+	}
+	return n.matchesMap()
+}
+
+// matchesWhole compares a value of which the manager owns no single parts.
+func (n *node) matchesWhole() bool {
+	// If others own parts of the value, the manager does not own it as a whole. It has
+	// applied an empty map or list there.
+	if len(n.others) > 0 {
+		return false
+	}
+
+	// The server compares before it converts. So 0.5 differs from 500m at that point,
+	// and takes the field away from its other owners.
+	if n.isShared {
+		return reflect.DeepEqual(n.given, n.live)
+	}
+	return reflect.DeepEqual(n.stored, n.live)
+}
+
+func (n *node) matchesMap() bool {
+	given, _ := n.given.(map[string]any)
+	if len(given) != len(elementsOf(n.own)) {
+		return false
+	}
+
+	for name, field := range given {
+		at := fieldpath.PathElement{FieldName: &name}
+		child, isOwned := n.child(at, field, fieldOf(n.stored, name), fieldOf(n.live, name))
+		if !isOwned || !child.matches() {
+			return false
+		}
+	}
+	return true
+}
+
+// matchesList compares a list whose items are owned one by one. An apply puts the
+// manager's items into the order of the configuration, and leaves the others alone.
+func (n *node) matchesList() bool {
+	given, _ := n.given.([]any)
+	stored, _ := n.stored.([]any)
+	live, _ := n.live.([]any)
+
+	// The keys are looked for in the object, because the configuration may leave some
+	// of their fields to defaults. Such a field is not owned, so a configuration that
+	// begins or ceases to set it does not match.
+	owned := elementsOf(n.own)
+	if len(given) != len(owned) || len(stored) != len(owned) {
+		return false
+	}
+	matched := 0
+	isMatched := make([]bool, len(owned))
+	for _, item := range live {
+		at := slices.IndexFunc(owned, func(e fieldpath.PathElement) bool { return identifies(e, item) })
+		if at < 0 {
+			continue
+		}
+
+		// An apply merges the items that have the same key.
+		if isMatched[at] {
+			return false
+		}
+		isMatched[at] = true
+
+		child, _ := n.child(owned[at], given[matched], stored[matched], item)
+		if !child.matches() {
+			return false
+		}
+		matched++
+	}
+	return matched == len(owned)
+}
+
+// elementsOf returns the first element of each path in a set, once.
+func elementsOf(set *fieldpath.Set) []fieldpath.PathElement {
+	elements := slices.Collect(set.Members.All())
+	for e := range set.Children.All() {
+		if !set.Members.Has(e) {
+			elements = append(elements, e)
+		}
+	}
+	return elements
+}
+
+// identifies reports whether an element of a path stands for an item of a list.
+func identifies(e fieldpath.PathElement, item any) bool {
+	equals := func(want value.Value, got any) bool {
+		return got != absent{} && value.Equals(want, value.NewValueInterface(got))
+	}
+
+	switch {
+	case e.Value != nil:
+		return equals(*e.Value, item)
+	case e.Key != nil:
+		differs := func(f value.Field) bool { return !equals(f.Value, fieldOf(item, f.Name)) }
+		return !slices.ContainsFunc(*e.Key, differs)
+	default:
+		return false
+	}
+}
+
+// fieldOf returns a field of a map, or absent.
+func fieldOf(object any, name string) any {
+	fields, _ := object.(map[string]any)
+	if field, exists := fields[name]; exists {
+		return field
+	}
+	return absent{}
+}

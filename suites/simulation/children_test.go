@@ -1,0 +1,335 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/kube"
+)
+
+// Here a controller of Pods applies a ConfigMap with the annotations of each, and
+// writes the outcome into its status. Other writers change, release, replace and
+// delete both, while watches are late, responses get lost and the process restarts.
+func TestWrites_repairOnlyWhatTheirOwnerControls(t *testing.T) {
+	runSmallSimulation(t, *seeds/2, "Apply or UpdateStatus is wrong", func(t *testing.T, r random) {
+		server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
+		o := &operator{t: t, random: r, server: server, fieldManager: pick(r, "", "operator")}
+		o.start()
+		defer func() { o.stop() }()
+
+		for range 1 + r.IntN(3) {
+			for range 5 + r.IntN(20) {
+				pick(r, operatorActions...)(o, pick(r, operatorNames...))
+				time.Sleep(pick(r, 0, time.Millisecond, 100*time.Millisecond, 2*time.Second))
+			}
+			o.checkAtRest()
+		}
+	})
+}
+
+var operatorNames = []string{"a", "b"}
+
+// An action that is listed twice is drawn twice as often.
+var operatorActions = []func(o *operator, name string){
+	(*operator).editParent, (*operator).editParent, (*operator).editParent, (*operator).editParent,
+	(*operator).replaceParent, (*operator).editStatus,
+	(*operator).editChild, (*operator).editChild, (*operator).releaseChild, (*operator).replaceChild,
+	(*operator).deleteChild, (*operator).deleteChild,
+	(*operator).delayEvents, (*operator).delayEvents, (*operator).loseResponse, (*operator).cutOff,
+	(*operator).restart,
+}
+
+// foreign is the value that other writers put into a child.
+const foreign = "foreign"
+
+// operator is one seed of the test.
+type operator struct {
+	t            *testing.T
+	random       random
+	server       *harktest.Server
+	fieldManager string
+
+	// These belong to the running process.
+	link *link
+	stop func()
+
+	// mu also keeps the other writers out while a write of the process is checked.
+	mu            sync.Mutex
+	writes        int
+	losesResponse bool
+}
+
+func (o *operator) start() {
+	o.link = newLink()
+	config := o.server.Config()
+	flaky.Install(config, flaky.Intercept(o.checkWrite))
+	o.link.connect(config)
+	client, err := kube.New(config, kube.Options{})
+	rig.Must(o.t, err)
+
+	m := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
+	c := hark.New(m, hark.Options[corev1.Pod]{
+		FieldManager: o.fieldManager,
+		Watches:      []hark.Watch{hark.Owns[corev1.ConfigMap]()},
+		Reconcile:    reconcilePod,
+	})
+
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = c.Run(ctx) }) // a stop before the sync is an error
+	o.stop = func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// reconcilePod does not fail if it is refused, so only an event can make it run again.
+func reconcilePod(ctx context.Context, c *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
+	if pod == nil {
+		return hark.Result{}, nil
+	}
+
+	_, err := hark.Apply[corev1.ConfigMap](ctx, c, applycore.ConfigMap(k.Name, "").WithData(pod.Annotations))
+	if err != nil && !errors.Is(err, hark.ErrNotOwned) {
+		return hark.Result{}, err
+	}
+	pod.Status.Message = messageFor(pod, err == nil)
+	return hark.Result{}, hark.UpdateStatus(ctx, c, pod)
+}
+
+func messageFor(pod *corev1.Pod, hasChild bool) string {
+	return fmt.Sprint(pod.UID, " ", pod.Annotations, " ", hasChild)
+}
+
+// stored returns the parent and the child of a name. One that is missing has no UID.
+func (o *operator) stored(name string) (*corev1.Pod, *corev1.ConfigMap) {
+	key := metav1.ObjectMeta{Namespace: "default", Name: name}
+	parent, child := &corev1.Pod{ObjectMeta: key}, &corev1.ConfigMap{ObjectMeta: key}
+	_ = o.server.Get(context.Background(), parent)
+	_ = o.server.Get(context.Background(), child)
+	return parent, child
+}
+
+// checkWrite compares the objects before and after each write of the process.
+func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*http.Response, error) {
+	if request.Method == http.MethodGet {
+		return next.RoundTrip(request)
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.writes++
+
+	name := path.Base(strings.TrimSuffix(request.URL.Path, "/status"))
+	oldParent, oldChild := o.stored(name)
+	response, err := next.RoundTrip(request.WithContext(context.Background()))
+	parent, child := o.stored(name)
+
+	if oldChild.UID != "" && controllerOf(oldChild) != controllerOf(child) {
+		o.t.Errorf("%s was adopted: its controller was %q, and is %q", name, controllerOf(oldChild), controllerOf(child))
+	}
+	if parent.Status.Message != "" && !strings.HasPrefix(parent.Status.Message, string(parent.UID)) {
+		o.t.Errorf("%s with the UID %s has got the status %q", name, parent.UID, parent.Status.Message)
+	}
+	if parent.Status.Reason != oldParent.Status.Reason {
+		o.t.Errorf("%s has lost another writer's status", name)
+	}
+
+	if err == nil && o.losesResponse {
+		o.losesResponse = false
+		return nil, errors.Join(errCutOff, response.Body.Close())
+	}
+	return response, err
+}
+
+// controllerOf returns the UID of a child's controller, or "".
+func controllerOf(child *corev1.ConfigMap) string {
+	if controller := metav1.GetControllerOf(child); controller != nil {
+		return string(controller.UID)
+	}
+	return ""
+}
+
+// checkAtRest demands that all is repaired, and that a new process has nothing to write.
+func (o *operator) checkAtRest() {
+	time.Sleep(patience)
+	for _, name := range operatorNames {
+		parent, child := o.stored(name)
+		if parent.UID == "" {
+			continue
+		}
+
+		hasChild := child.UID == "" || controllerOf(child) == string(parent.UID)
+		if want := messageFor(parent, hasChild); parent.Status.Message != want {
+			o.t.Errorf("the status of %s is %q; want %q", name, parent.Status.Message, want)
+		}
+		if hasChild {
+			o.checkChild(parent, child)
+		}
+	}
+
+	o.mu.Lock()
+	o.writes = 0
+	o.mu.Unlock()
+	o.restart("")
+	time.Sleep(time.Minute)
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.writes > 0 {
+		o.t.Errorf("a restart at rest has sent %d writes", o.writes)
+	}
+}
+
+func (o *operator) checkChild(parent *corev1.Pod, child *corev1.ConfigMap) {
+	maps.DeleteFunc(child.Data, func(_, value string) bool { return value == foreign })
+	if !maps.Equal(child.Data, parent.Annotations) {
+		o.t.Errorf("the child %s has %v; want %v", child.Name, child.Data, parent.Annotations)
+	}
+
+	want := map[string]string{"": "pod", "operator": "operator"}[o.fieldManager]
+	if !slices.ContainsFunc(child.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == want }) {
+		o.t.Errorf("the child %s was not applied by %s: %v", child.Name, want, child.ManagedFields)
+	}
+}
+
+// Changes by other writers.
+
+// change calls a function that writes the stored objects of a name.
+func (o *operator) change(name, what string, write func(context.Context, *corev1.Pod, *corev1.ConfigMap) error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.t.Log(time.Now().Format(time.StampMilli), what, name)
+	parent, child := o.stored(name)
+	rig.Must(o.t, write(o.t.Context(), parent, child))
+}
+
+// changeChild edits a child, if that exists.
+func (o *operator) changeChild(name, what string, edit func(*corev1.ConfigMap)) {
+	o.change(name, what, func(ctx context.Context, _ *corev1.Pod, child *corev1.ConfigMap) error {
+		if child.UID == "" {
+			return nil
+		}
+		edit(child)
+		return o.server.Update(ctx, child)
+	})
+}
+
+// withOneChange returns fields in which one is set to a value, or removed.
+func (o *operator) withOneChange(fields map[string]string, value string) map[string]string {
+	changed := map[string]string{}
+	maps.Copy(changed, fields)
+	key := pick(o.random, "x", "y")
+	changed[key] = value
+	if o.random.oneIn(3) {
+		delete(changed, key)
+	}
+	return changed
+}
+
+func (o *operator) editParent(name string) {
+	o.change(name, "edit the parent", func(ctx context.Context, parent *corev1.Pod, _ *corev1.ConfigMap) error {
+		parent.Annotations = o.withOneChange(parent.Annotations, pick(o.random, "1", "2"))
+		if parent.UID == "" {
+			return o.server.Create(ctx, parent)
+		}
+		return o.server.Update(ctx, parent)
+	})
+}
+
+func (o *operator) replaceParent(name string) {
+	o.change(name, "delete the parent", func(ctx context.Context, parent *corev1.Pod, _ *corev1.ConfigMap) error {
+		if parent.UID == "" {
+			return nil
+		}
+		return o.server.Delete(ctx, parent)
+	})
+	o.editParent(name)
+}
+
+func (o *operator) editStatus(name string) {
+	o.change(name, "edit the status", func(ctx context.Context, parent *corev1.Pod, _ *corev1.ConfigMap) error {
+		if parent.UID == "" {
+			return nil
+		}
+		parent.Status.Reason += "x"
+		return o.server.UpdateStatus(ctx, parent)
+	})
+}
+
+func (o *operator) editChild(name string) {
+	o.changeChild(name, "edit the child", func(child *corev1.ConfigMap) {
+		child.Data = o.withOneChange(child.Data, foreign)
+	})
+}
+
+func (o *operator) releaseChild(name string) {
+	o.changeChild(name, "release the child", func(child *corev1.ConfigMap) { child.OwnerReferences = nil })
+}
+
+func (o *operator) deleteChild(name string) {
+	o.change(name, "delete the child", func(ctx context.Context, _ *corev1.Pod, child *corev1.ConfigMap) error {
+		if child.UID == "" {
+			return nil
+		}
+		return o.server.Delete(ctx, child)
+	})
+}
+
+// replaceChild gives the name of a child to a stranger's object.
+func (o *operator) replaceChild(name string) {
+	o.change(name, "replace the child", func(ctx context.Context, _ *corev1.Pod, child *corev1.ConfigMap) error {
+		if child.UID != "" {
+			rig.Must(o.t, o.server.Delete(ctx, child))
+		}
+		return o.server.Create(ctx, rig.ConfigMap(name))
+	})
+}
+
+// Faults.
+
+func (o *operator) delayEvents(string) {
+	fault := harktest.Fault{
+		Resource:   pick(o.random, "pods", "configmaps"),
+		EventDelay: pick(o.random, 100*time.Millisecond, 5*time.Second),
+	}
+	o.t.Logf("the events of %s are %v late", fault.Resource, fault.EventDelay)
+	time.AfterFunc(6*time.Second, o.server.Inject(fault))
+}
+
+func (o *operator) loseResponse(string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.t.Log("the next response is lost")
+	o.losesResponse = true
+}
+
+// cutOff makes the informers list again, so they miss short-lived objects.
+func (o *operator) cutOff(string) {
+	o.t.Log("the process is cut off")
+	o.link.inject(refused, "", 3*time.Second)
+	time.AfterFunc(2*time.Second, o.server.Compact)
+}
+
+func (o *operator) restart(string) {
+	o.t.Log("the process restarts")
+	o.stop()
+	o.start()
+}
