@@ -63,8 +63,8 @@ type Fault struct {
 	// request removes the object's newest version. It checks the preconditions
 	// again, but not the finalizers. So an object that got a finalizer meanwhile
 	// disappears: its DELETED event has the finalizer and no deletionTimestamp. A
-	// real server has this race (kubernetes/kubernetes#77988). Pods are not
-	// affected, because the server marks them first.
+	// real server has this race too. Pods are not affected, because the server
+	// marks them first.
 	RemovalDelay time.Duration
 
 	// EventDelay makes watches late: each event and bookmark arrives this long

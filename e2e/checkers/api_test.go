@@ -214,7 +214,7 @@ type deletions struct {
 
 // deleteObject deletes an object, unless it has changed since it was read.
 // Without that precondition the server can overlook a finalizer that was just
-// added (kubernetes#77988), and then Hark may lose the cleanup.
+// added, and then Hark may lose the cleanup.
 func (d *deletions) deleteObject(ctx context.Context, by *api, r resource, object metav1.Object) {
 	if object.GetDeletionTimestamp() != nil {
 		return

@@ -5,6 +5,9 @@
 //
 // An informer counts its users. It runs from the first Start until the last
 // Release, so no user can stop an informer that another one still needs.
+//
+// Besides the informer's own goroutines, one logs its failures, and two serve each
+// list that confirms the result of a write.
 package factory
 
 import (
