@@ -102,8 +102,9 @@
 //
 // # Goroutines
 //
-// Each worker is a goroutine, and so is the event handler of each source. One for
-// each shard runs its terms, one follows the scope, the mapper has four, and one
-// serves each channel that keys wait for. With Options.Replicas, two more report
+// Each worker is a goroutine, which calls Reconcile and the observers' hooks. The
+// event handler of each source has one, which calls the user's filters and mappings.
+// One for each shard runs its terms, one follows the scope, the mapper has four, and
+// one serves each channel that keys wait for. With Options.Replicas, two more report
 // readiness and leave the Elector, and a new term starts one for each informer.
 package controller

@@ -20,4 +20,8 @@
 //     and then the Lease is released.
 //   - A loss is any other end of a term. If the process has worked and has no
 //     other Lease, it must end: see loss.go.
+//
+// An Elector has a goroutine for each Lease, for its watch and for each request.
+// Another one writes the log, so that a blocked log cannot delay a renewal. The
+// first Run starts them, and the last Run waits for them.
 package election
