@@ -68,8 +68,8 @@ func Permanent(err error) error { return core.Permanent(err) }
 // Retry-After of a response, instead of after the backoff. The failure is counted
 // like any other. If err is nil, or delay is 0 or less, RetryAfter returns err.
 //
-// The mark has no effect inside apimachinery's Aggregate. See
-// https://github.com/gocampus/hark/blob/main/docs/reference/rare-cases.md#several-errors-at-once.
+// The mark has no effect inside apimachinery's Aggregate, which does not support
+// errors.As. So combine several errors with errors.Join.
 func RetryAfter(err error, delay time.Duration) error { return core.RetryAfter(err, delay) }
 
 // When a Pool cancels the context of a run, context.Cause matches one of these

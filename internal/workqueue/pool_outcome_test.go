@@ -242,7 +242,7 @@ func TestPool_findsMarksAmongSeveralErrors(t *testing.T) {
 		"RetryAfter, joined":      {errors.Join(plain, later), afterPause},
 		"RetryAfter on the whole": {workqueue.RetryAfter(aggregate(plain), time.Minute), afterPause},
 
-		// docs/reference/rare-cases.md names this limit.
+		// The doc comment of RetryAfter names this limit.
 		"RetryAfter, aggregated": {aggregate(plain, later), afterBackoff},
 	} {
 		t.Run(name, func(t *testing.T) {
