@@ -83,8 +83,7 @@ func (r random) uid() types.UID {
 
 // words joins n words of three to eight random letters. They compress worse
 // than real names, which repeat. That makes the benchmark understate Hark's
-// savings rather than exaggerate them: docs/reference/benchmarks.md compares the
-// generated pods with real ones.
+// savings rather than exaggerate them.
 func (r random) words(n int, separator string) string {
 	words := make([]string, n)
 	for i := range words {
