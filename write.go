@@ -24,7 +24,7 @@ var ErrNotOwned = apply.ErrNotOwned
 // those of T and of the owner. Apply adds an owner reference that makes the reconciled
 // object the child's controller. It takes back the fields that somebody else has
 // changed, and removes those that an earlier Apply with the same Options.FieldManager
-// has set, and config lacks.
+// has set, and config lacks. It applies the stringData of a Secret as data.
 //
 // Apply sends no request if the cached child shows that nothing would change. If in
 // doubt it sends one, for example if T is a kube.View, or managedFields are dropped.

@@ -54,6 +54,10 @@ func TestApply_findsNothingToDoOnlyWhereTheServerDoesNothing(t *testing.T) {
 	applytest.Compare(t, config, randtest.Seed(t), 2000)
 }
 
+func TestApply_knowsTheDefaultsInAtomicValues(t *testing.T) {
+	applytest.CompareDefaults(t, realConfig(t), randtest.Seed(t), 500)
+}
+
 func hasGadgets(t *testing.T, config *rest.Config) bool {
 	_, err := kubernetes.NewForConfigOrDie(config).ServerResourcesForGroupVersion("example.com/v1")
 	if !apierrors.IsNotFound(err) {

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	applymeta "k8s.io/client-go/applyconfigurations/meta/v1"
+	applyrbac "k8s.io/client-go/applyconfigurations/rbac/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -130,6 +132,39 @@ func TestApply_sendsARequestOnlyForADifference(t *testing.T) {
 		rig.Settle(time.Second)
 		f.wantChild("map[x:1]")
 		rig.WantEqual(f.t, f.patches(), 5)
+	})
+}
+
+func TestApply_comparesAndRemovesStringData(t *testing.T) {
+	testFamily(t, func(f *family) {
+		applyAs[corev1.Secret](f, hark.Owns[corev1.Secret](), func(parent *corev1.ConfigMap) runtime.ApplyConfiguration {
+			return applycore.Secret(parent.Name, "").WithStringData(parent.Data)
+		})
+		f.start()
+		f.wantChild("map[x:1 y:2]")
+		f.change(f.parent, func() { delete(f.parent.Data, "y") })
+		f.wantChild("map[x:1]")
+		rig.WantEqual(f.t, f.patches(), 2)
+	})
+}
+
+// harktest sets no defaults in a RoleBinding, so the first configuration has them.
+func TestApply_knowsTheDefaultsOfARoleBinding(t *testing.T) {
+	testFamily(t, func(f *family) {
+		subject, role := applyrbac.Subject().WithKind("Group").WithName("a"), applyrbac.RoleRef().WithKind("Role").WithName("a")
+		binding := applyrbac.RoleBinding("a", "").WithRoleRef(role.WithAPIGroup(rbacv1.GroupName))
+		binding.WithSubjects(subject.WithAPIGroup(rbacv1.GroupName))
+		applyAs[rbacv1.RoleBinding](f, hark.Owns[rbacv1.RoleBinding](), func(*corev1.ConfigMap) runtime.ApplyConfiguration {
+			return binding
+		})
+		_, stop := f.start()
+		rig.Must(f.t, stop())
+
+		binding.RoleRef.APIGroup = nil
+		binding.Subjects[0].APIGroup = nil
+		f.start()
+		rig.Must(f.t, *f.failure.Load())
+		rig.WantEqual(f.t, f.patches(), 1)
 	})
 }
 

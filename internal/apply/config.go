@@ -4,6 +4,7 @@
 package apply
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
@@ -60,6 +62,10 @@ func NewConfig(given runtime.ApplyConfiguration, kind kube.Kind, owner Owner) (*
 		return nil, err
 	}
 	if err := setController(child, owner); err != nil {
+		return nil, err
+	}
+
+	if err := moveStringData(child); err != nil {
 		return nil, err
 	}
 
@@ -141,6 +147,32 @@ func setController(child *unstructured.Unstructured, owner Owner) error {
 		}
 	}
 	child.SetOwnerReferences(references)
+	return nil
+}
+
+// moveStringData moves the stringData of a Secret into its data. The server would do so
+// only after the apply, so the manager would not own these values, and could neither
+// compare nor remove them.
+func moveStringData(child *unstructured.Unstructured) error {
+	if child.GroupVersionKind() != (schema.GroupVersionKind{Version: "v1", Kind: "Secret"}) {
+		return nil
+	}
+	texts, _, err := unstructured.NestedNullCoercingStringMap(child.Object, "stringData")
+	if err != nil {
+		// That error would quote the value.
+		return errors.New("stringData has a value that is not a string")
+	}
+
+	delete(child.Object, "stringData")
+	if child.Object["data"] == nil {
+		delete(child.Object, "data")
+	}
+	for name, text := range texts {
+		encoded := base64.StdEncoding.EncodeToString([]byte(text))
+		if err := unstructured.SetNestedField(child.Object, encoded, "data", name); err != nil {
+			return errors.New("data is not a map")
+		}
+	}
 	return nil
 }
 

@@ -62,7 +62,7 @@ func (c *Config) IsApplied(manager string, object *wire.Object, goType reflect.T
 	if object.Encoding() != wire.Protobuf {
 		return false
 	}
-	root.stored, err = storedForm(c.fields, goType)
+	root.stored, err = c.storedForm(goType)
 	return err == nil && root.matchesMap()
 }
 
@@ -87,15 +87,18 @@ func (c *Config) decode(
 	return fields, entries, err
 }
 
-// storedForm returns fields after a round trip through a Go type. It fails if the
-// type lacks one of them.
-func storedForm(fields map[string]any, goType reflect.Type) (map[string]any, error) {
+// storedForm returns the fields after a round trip through a Go type, with the known
+// defaults. It fails if the type lacks one of the fields.
+func (c *Config) storedForm(goType reflect.Type) (map[string]any, error) {
 	const refusesUnknownFields = true
 	converter, typed := runtime.DefaultUnstructuredConverter, reflect.New(goType).Interface()
-	if err := converter.FromUnstructuredWithValidation(fields, typed, refusesUnknownFields); err != nil {
+	if err := converter.FromUnstructuredWithValidation(c.fields, typed, refusesUnknownFields); err != nil {
 		return nil, err
 	}
-	return converter.ToUnstructured(typed)
+
+	stored, err := converter.ToUnstructured(typed)
+	addDefaults(stored, defaulters[c.Kind.GVK.GroupVersion()])
+	return stored, err
 }
 
 // ownership returns the fields that a manager has applied, and those of all other

@@ -40,6 +40,15 @@ const manager = "operator"
 // finds too few of the others. The server must have Definition, must track
 // managedFields, and must run no controllers.
 func Compare(t *testing.T, config *rest.Config, seed uint64, steps int) {
+	compare(t, config, seed, steps, templates)
+}
+
+// CompareDefaults is like Compare, for further kinds that need a real server's defaults.
+func CompareDefaults(t *testing.T, config *rest.Config, seed uint64, steps int) {
+	compare(t, config, seed, steps, templatesWithDefaults)
+}
+
+func compare(t *testing.T, config *rest.Config, seed uint64, steps int, templates []template) {
 	config = rest.CopyConfig(config)
 	config.QPS = -1
 	config.WarningHandler = rest.NoWarnings{}
@@ -147,20 +156,17 @@ func (c *comparison) step() {
 	case 0, 1, 2:
 		c.choices = c.withOneChange()
 	case 3:
-		_, _ = c.patch(types.ApplyPatchType, "other", c.configOf(c.withOneChange()))
+		_ = c.patch(types.ApplyPatchType, "other", c.configOf(c.withOneChange()))
 	case 4:
-		_, _ = c.patch(types.MergePatchType, "other", c.configOf(c.withOneChange()))
+		_ = c.patch(types.MergePatchType, "other", c.configOf(c.withOneChange()))
 	}
 
 	config := c.configOf(c.choices)
 	before := c.read()
 	isApplied := before != nil && config.IsApplied(manager, before, c.template.goType)
 
-	after, err := c.patch(types.ApplyPatchType, manager, config)
-	old := &unstructured.Unstructured{}
-	if before != nil {
-		rig.Must(c.t, codec.Decode(c.kind.GVK, before, old))
-	}
+	err := c.patch(types.ApplyPatchType, manager, config)
+	old, after := c.decode(before), c.decode(c.read())
 	isNoOp := err == nil && reflect.DeepEqual(contentOf(old), contentOf(after))
 	c.applies++
 	if isNoOp {
@@ -175,6 +181,15 @@ func (c *comparison) step() {
 		c.t.Fatalf("nothing to do for\n%s\nbut the apply has ended with %v, and has changed\n%s\ninto\n%s",
 			c.jsonOf(config.Fields()), err, c.jsonOf(old), c.jsonOf(after))
 	}
+}
+
+// decode returns an empty object for nil.
+func (c *comparison) decode(object *wire.Object) *unstructured.Unstructured {
+	decoded := &unstructured.Unstructured{}
+	if object != nil {
+		rig.Must(c.t, codec.Decode(c.kind.GVK, object, decoded))
+	}
+	return decoded
 }
 
 // contentOf returns an object without its resourceVersion, and without the times and the
@@ -201,14 +216,12 @@ func (c *comparison) jsonOf(value any) []byte {
 	return text
 }
 
-func (c *comparison) patch(
-	patchType types.PatchType, writer string, config *apply.Config,
-) (*unstructured.Unstructured, error) {
+func (c *comparison) patch(patchType types.PatchType, writer string, config *apply.Config) error {
 	o := metav1.PatchOptions{FieldManager: writer}
 	if patchType == types.ApplyPatchType {
 		o.Force = new(true)
 	}
-	return c.objects.Patch(c.t.Context(), c.name, patchType, c.jsonOf(config.Fields()), o)
+	return rig.ErrorOf(c.objects.Patch(c.t.Context(), c.name, patchType, c.jsonOf(config.Fields()), o))
 }
 
 // read returns the object in the form in which an informer stores it, or nil.

@@ -5,6 +5,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
@@ -50,7 +52,7 @@ spec:
 `},
 	{corev1.SchemeGroupVersion.WithKind("Secret"), reflect.TypeFor[corev1.Secret](), metadata + `
 data: <OMIT|{a: YQ==}|{a: Yg==}|{a: "", b: YQ==}>
-stringData: <OMIT|OMIT|OMIT|{a: a}>
+stringData: <OMIT|{a: a}|{c: a}>
 `},
 	{schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gadget"}, reflect.TypeFor[unstructured.Unstructured](), metadata + `
 spec:
@@ -64,6 +66,59 @@ spec:
   ports: <OMIT|[]|[{port: 1}]|[{port: 1, protocol: TCP}]|[{port: 1, protocol: UDP}]|[{port: 1, name: a}, {port: 2}]|[{port: 2}, {port: 1, name: a}]>
   free: <OMIT|{}|{a: 1}|{a: {}}|{a: {b: 1}}|{a: [1]}|{a: null}>
 status: <OMIT|OMIT|OMIT|{ready: true}>
+`},
+}
+
+// templatesWithDefaults have atomic values in which a real server sets defaults.
+var templatesWithDefaults = []template{
+	{rbacv1.SchemeGroupVersion.WithKind("RoleBinding"), reflect.TypeFor[rbacv1.RoleBinding](), metadata + `
+roleRef: <{kind: Role, name: a}|{kind: Role, name: a, apiGroup: rbac.authorization.k8s.io}>
+subjects:
+- <{kind: Group, name: a}|{kind: User, name: a}|{kind: User, name: a, apiGroup: rbac.authorization.k8s.io}>
+- <OMIT|{kind: ServiceAccount, name: a}|{kind: ServiceAccount, name: a, namespace: b, apiGroup: ""}|{kind: Group, name: b}>
+`},
+	{networkingv1.SchemeGroupVersion.WithKind("NetworkPolicy"), reflect.TypeFor[networkingv1.NetworkPolicy](), metadata + `
+spec:
+  podSelector: <{}|{matchLabels: {a: x}}>
+  policyTypes: <OMIT|[Ingress]|[Ingress, Egress]>
+  ingress: <[{ports: [{port: 53}]}]|[{}]|[{ports: [{port: 53, protocol: TCP}]}]|[{ports: [{port: 53, protocol: UDP}]}]>
+  egress: <OMIT|[{ports: [{port: dns}]}]|[{to: [{podSelector: {}}]}]>
+`},
+	{appsv1.SchemeGroupVersion.WithKind("StatefulSet"), reflect.TypeFor[appsv1.StatefulSet](), metadata + `
+spec:
+  selector: {matchLabels: {app: web}}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    apiVersion: <OMIT|v1>
+    kind: <OMIT|PersistentVolumeClaim>
+    spec:
+      accessModes: [ReadWriteOnce]
+      resources: {requests: {storage: 1Gi}}
+      volumeMode: <OMIT|Filesystem|Filesystem|Block>
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      volumes:
+      - name: v
+        projected:
+          sources:
+          - serviceAccountToken: <{path: a}|{path: a, expirationSeconds: 3600}|{path: a, expirationSeconds: 7200}>
+          - <OMIT|{downwardAPI: {items: [{path: b, fieldRef: {fieldPath: metadata.name}}]}}>
+      containers:
+      - name: web
+        image: <a|b>
+        env:
+        - name: A
+          valueFrom: <{fieldRef: {fieldPath: metadata.name}}|{fieldRef: {fieldPath: metadata.name, apiVersion: v1}}|{resourceFieldRef: {resource: limits.cpu}}>
+`},
+	{corev1.SchemeGroupVersion.WithKind("Service"), reflect.TypeFor[corev1.Service](), metadata + `
+spec:
+  clusterIP: None
+  selector: <OMIT|{a: x}|{a: x, b: x}>
+  sessionAffinity: <OMIT|None|ClientIP>
+  ports:
+  - <{name: a, port: 80}|{name: a, port: 80, targetPort: 80}|{name: a, port: 80, targetPort: web}|{name: a, port: 81}>
+  - <OMIT|{name: b, port: 80, protocol: UDP}|{name: b, port: 443, protocol: TCP}>
 `},
 }
 
