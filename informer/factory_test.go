@@ -66,10 +66,7 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 		keys := 0
 		maps := must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
 		must.Get(maps.AddHandler(informer.Handler[corev1.ConfigMap]{
-			OnAdd: func(m *corev1.ConfigMap) {
-				got = append(got, "add "+m.Labels["color"])
-				m.Labels["color"] = "changed by a handler"
-			},
+			OnAdd: func(m *corev1.ConfigMap) { got = append(got, "add "+m.Labels["color"]) },
 			OnUpdate: func(old, new *corev1.ConfigMap) {
 				got = append(got, old.Labels["color"]+">"+new.Labels["color"])
 			},
@@ -93,6 +90,26 @@ func TestHandler_getsTypedEvents(t *testing.T) {
 
 		if want := "add red, red>blue, blue>blue, delete blue"; strings.Join(got, ", ") != want || keys != 4 {
 			t.Errorf("got %q and %d keys; want %s", got, keys, want)
+		}
+	})
+}
+
+func TestHandler_sharesItsObjectWithOtherHandlersButNotWithGet(t *testing.T) {
+	withFactory(t, func(t *testing.T, _ *harktest.Server, _ *kube.Client, f *informer.Factory) {
+		var got [2]*corev1.ConfigMap
+		var maps *informer.Informer[corev1.ConfigMap]
+		for n := range got {
+			maps = must.Get(informer.For[corev1.ConfigMap](t.Context(), f))
+			must.Get(maps.AddHandler(informer.Handler[corev1.ConfigMap]{
+				OnAdd: func(m *corev1.ConfigMap) { got[n] = m },
+			}))
+		}
+		start(t, f.Run)
+
+		own := must.Get(maps.Get(t.Context(), watch.Key{Namespace: "default", Name: "a"}))
+		own.Labels["color"] = "changed by a reader"
+		if got[0] != got[1] || got[0].Labels["color"] != "red" {
+			t.Errorf("the handlers have %p and %p, with the labels %v", got[0], got[1], got[0].Labels)
 		}
 	})
 }

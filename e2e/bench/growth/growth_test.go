@@ -83,7 +83,7 @@ func TestLife_returnsFreedMemory(t *testing.T) {
 
 // startServer starts a server with the steps that live expects.
 func startServer(t testing.TB, pods int) apiserver.Endpoint {
-	server, stop, err := apiserver.Start(t.Context(), must.Get(os.Executable()), apiserver.Script{
+	return serve(t, apiserver.Script{
 		Set: input.Set{Kind: input.Pods, Count: pods, Nodes: pods / 40},
 		Steps: []apiserver.Step{
 			{Count: 1, IsMissed: true}, // without any change, nothing would show the relist's end
@@ -92,6 +92,11 @@ func startServer(t testing.TB, pods int) apiserver.Endpoint {
 			{Count: pods * 4 / 10, Deletes: true},
 		},
 	})
+}
+
+// serve runs a server in another process, until the end of the test.
+func serve(t testing.TB, script apiserver.Script) apiserver.Endpoint {
+	server, stop, err := apiserver.Start(t.Context(), must.Get(os.Executable()), script)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,6 +90,24 @@ func Read[T any](
 	return result, err
 }
 
+// Share is like Read with ReadOnly, for an event handler. Handlers see every
+// version of every object, so their reads do not make an object hot.
+func Share[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
+	if object == nil {
+		return nil, errNoObject
+	}
+
+	// As in Read, a view is already decoded, and a lent object must be cloned.
+	if kept := view.Kept[T](object); kept != nil {
+		return kept, nil
+	}
+
+	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
+	value, err := valuesOf[T](c, kind.GVK).Share(object.Clone(), decodeT)
+	result, _ := value.(*T)
+	return result, err
+}
+
 // Borrow calls read with the shared value of an object. The value is valid only
 // during the call, because afterwards a Read with ReadWrite may take it and
 // modify it. So read must neither modify nor keep it.
