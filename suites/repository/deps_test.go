@@ -28,8 +28,8 @@ var layers = [][]string{
 	{"workqueue"},
 
 	// Stored objects, and the connection.
-	{"internal/encoding/dedup"},
-	{"internal/encoding/wire"},
+	{"internal/encoding/chunk", "internal/encoding/dedup"},
+	{"internal/encoding/protobuf", "internal/encoding/wire"},
 	{"internal/encoding/flat", "internal/encoding/view", "internal/writes"},
 	{"internal/encoding/codec", "internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},

@@ -7,31 +7,55 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/gocampus/hark/internal/encoding/chunk"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // This file is the last step of Decode for API types and plain structs. It
-// passes an object's bytes to Kubernetes' JSON decoder, or to the generated
-// protobuf decoder of the type.
-
-// protobufDecoder is implemented by the generated API types.
-type protobufDecoder interface{ Unmarshal([]byte) error }
+// passes an object's bytes to the decoder for JSON or for protobuf.
 
 // decodeTyped decodes an object in JSON or protobuf. into must point to a zero
 // value. decodeTyped neither checks nor sets the kind.
-func decodeTyped(obj *wire.Object, into any) error {
+func decodeTyped(obj *wire.Object, into any) (err error) {
 	if obj.Encoding() == wire.JSON {
 		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
 	}
 
-	// It is not enough that into implements protobufDecoder. A struct that
-	// embeds only ObjectMeta inherits an Unmarshal method, which would misread
-	// the whole object as an ObjectMeta.
-	if !view.HasOwnUnmarshal(reflect.TypeOf(into).Elem()) {
+	plan := ProtobufPlanFor(reflect.TypeOf(into).Elem())
+	if plan == nil {
 		return errors.New("this type cannot be decoded from protobuf, only from JSON")
 	}
-	return decodeFromCopy(obj, into.(protobufDecoder).Unmarshal)
+	decode := func(raw []byte) error {
+		return plan.Decode(raw, into.(protobuf.Message), new(chunk.Strings))
+	}
+	if !plan.IsBuiltIn() {
+		return decodeFromCopy(obj, decode)
+	}
+
+	// The decoders of the built-in types leave their input alone.
+	obj.WithBytes(func(raw []byte) { err = decode(raw) })
+	return err
+}
+
+// protobufPlans holds the results of ProtobufPlanFor by their reflect.Type.
+var protobufPlans sync.Map
+
+// ProtobufPlanFor returns the plan of an API type, or nil if it has no protobuf code.
+func ProtobufPlanFor(t reflect.Type) *protobuf.Plan {
+	if plan, isKnown := protobufPlans.Load(t); isKnown {
+		return plan.(*protobuf.Plan)
+	}
+
+	// It is not enough that the type has an Unmarshal method. A struct that embeds only
+	// ObjectMeta inherits one, which would misread the whole object as an ObjectMeta.
+	var plan *protobuf.Plan
+	if view.HasOwnUnmarshal(t) {
+		plan = protobuf.PlanFor(t)
+	}
+	protobufPlans.Store(t, plan)
+	return plan
 }
 
 // decodeBuffers holds the buffers that decodeFromCopy reuses.

@@ -55,6 +55,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/encoding/chunk"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -193,7 +194,7 @@ func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
 // point into expanded, so it must not change afterwards. Objects that are
 // decoded from the same bytes thus share their text, as deep copies do.
 func (c *Codec) DecodeText(expanded []byte) metav1.Object {
-	return c.decode(&reader{data: valueFieldOf(expanded), sharesText: true})
+	return c.decode(&reader{data: valueFieldOf(expanded), strings: chunk.Sharing(expanded)})
 }
 
 // valueFieldOf returns the flat form in a result of newMessage. It does not

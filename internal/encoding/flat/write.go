@@ -9,6 +9,8 @@ import (
 	"time"
 	"unique"
 	"unsafe"
+
+	"github.com/gocampus/hark/internal/encoding/chunk"
 )
 
 // writer produces the flat form of a Go value for Codec.Encode. It walks the
@@ -21,7 +23,7 @@ type writer struct {
 	data []byte // the output
 
 	// longText is the total length of the written strings that are longer than
-	// maxShortString. Codec.EncodeWith recognizes text by it.
+	// chunk.MaxShort. Codec.EncodeWith recognizes text by it.
 	longText int
 
 	// depth is the number of calls of write that have not returned yet.
@@ -44,7 +46,7 @@ func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint
 func (w *writer) writeString(s string) {
 	w.writeNumber(len(s))
 	w.data = append(w.data, s...)
-	if len(s) > maxShortString {
+	if len(s) > chunk.MaxShort {
 		w.longText += len(s)
 	}
 }
@@ -212,6 +214,15 @@ func (w *writer) writeAny(p *plan, value any) bool {
 		return false
 	}
 	w.writeNumber(1 + i)
+
+	// Strings and maps make up most of an unstructured object, and need no reflection.
+	switch value := value.(type) {
+	case string:
+		w.writeString(value)
+		return len(w.data) <= maxSize
+	case map[string]any:
+		return w.write(p.dynamic[i], unsafe.Pointer(&value))
+	}
 
 	// The value in an interface has no address, so write a copy.
 	addressable := reflect.New(jsonTypes[i])

@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 )
 
 // field is a field of a struct as encoding/json sees it. A view is a user's
@@ -64,7 +65,7 @@ func appendFields(fields []field, t reflect.Type, outer field, enclosing []refle
 			name:            tag[0],
 			typ:             member.Type,
 			index:           slices.Concat(outer.index, member.Index),
-			numbers:         append(slices.Clip(outer.numbers), numberOf(member)),
+			numbers:         append(slices.Clip(outer.numbers), protobuf.NumberOf(member)),
 			options:         tag[1:],
 			isBehindPointer: outer.isBehindPointer,
 		}
@@ -88,17 +89,6 @@ func appendFields(fields []field, t reflect.Type, outer field, enclosing []refle
 		}
 	}
 	return fields
-}
-
-// numberOf returns the number in a tag such as
-// `protobuf:"bytes,2,opt,name=spec"`, or 0.
-func numberOf(f reflect.StructField) protowire.Number {
-	parts := strings.Split(f.Tag.Get("protobuf"), ",")
-	if len(parts) < 2 {
-		return 0
-	}
-	number, _ := strconv.ParseInt(parts[1], 10, 32) // 0 if it is not a number
-	return protowire.Number(number)
 }
 
 // checkedFieldsOf is like fieldsOf for a struct in a view. It returns an error

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -56,9 +57,6 @@ type Plan struct {
 	zeroObjects sync.Pool
 }
 
-// protobufDecoder is implemented by the types with generated protobuf code.
-type protobufDecoder interface{ Unmarshal([]byte) error }
-
 var errNoProtobuf = errors.New("this view cannot be decoded from protobuf, only from JSON")
 
 // New returns the plan of a view type. It fails if the type is not a valid
@@ -72,7 +70,7 @@ func New(viewType reflect.Type) (*Plan, error) {
 }
 
 func newPlan(viewType, kindType reflect.Type) (*Plan, error) {
-	_, hasDecoder := reflect.New(kindType).Interface().(protobufDecoder)
+	_, hasDecoder := reflect.New(kindType).Interface().(protobuf.Message)
 	quantity := reflect.TypeFor[resource.Quantity]()
 	p := &Plan{
 		// These two start out optimistic. planRoot clears them if it finds a

@@ -4,6 +4,8 @@ import (
 	"reflect"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 )
 
 // HasOwnUnmarshal reports whether t is the struct of an API object with an
@@ -17,7 +19,7 @@ import (
 // the two has an Unmarshal method, and Go does not promote an ambiguous method.
 // So if t still has the method, it is t's own.
 func HasOwnUnmarshal(t reflect.Type) bool {
-	_, hasUnmarshal := reflect.Zero(reflect.PointerTo(t)).Interface().(protobufDecoder)
+	_, hasUnmarshal := reflect.Zero(reflect.PointerTo(t)).Interface().(protobuf.Message)
 	if !hasUnmarshal || t.Kind() != reflect.Struct {
 		return false
 	}

@@ -7,7 +7,7 @@
 // and decodes the rest. For protobuf, that takes three steps:
 //
 //	the bytes of the server ── wire.Mask ──────────▶ a few bytes
-//	a few bytes ────────────── generated decoder ──▶ the type of the kind
+//	a few bytes ────────────── protobuf.Plan ──────▶ the type of the kind
 //	the type of the kind ───── copy ───────────────▶ the view
 //
 // JSON is masked too, and then decoded directly into the view.
@@ -18,6 +18,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/gocampus/hark/internal/encoding/chunk"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -120,9 +122,10 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 		return errNoProtobuf
 	}
 
-	// Only the kind's type has a protobuf decoder, so decode into that and copy.
-	decoder := p.zeroObjects.Get().(protobufDecoder)
-	if err := decoder.Unmarshal(raw); err != nil {
+	// Only the kind's type has the numbers of the fields, so decode into that and copy.
+	// Stored views share their equal strings, so one string must not hold others.
+	decoder := p.zeroObjects.Get().(protobuf.Message)
+	if err := protobuf.PlanFor(p.kindType).Decode(raw, decoder, new(chunk.Separate())); err != nil {
 		// The value may be partly filled, so it does not go back to the pool.
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
@@ -79,7 +80,7 @@ func bothEncodings(t testing.TB, object any) (inProtobuf, inJSON *wire.Object) {
 
 	// Encode what has survived protobuf, so that the JSON holds nothing more.
 	served := reflect.New(reflect.TypeOf(object).Elem()).Interface()
-	if err := served.(protobufDecoder).Unmarshal(raw); err != nil {
+	if err := served.(protobuf.Message).Unmarshal(raw); err != nil {
 		t.Fatal(err)
 	}
 	raw, err = json.Marshal(served)

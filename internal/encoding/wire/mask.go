@@ -100,7 +100,7 @@ func (o *Object) Masked(m *Mask) (*Object, error) {
 	defer work.release()
 
 	var err error
-	o.withBytes(func(raw []byte) {
+	o.WithBytes(func(raw []byte) {
 		work.window, err = m.appendSelected(work.window[:0], o.encoding, raw)
 	})
 	if err != nil {

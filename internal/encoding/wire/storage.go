@@ -40,16 +40,16 @@ func (o *Object) AppendBytes(dst []byte) []byte {
 	if !o.patched {
 		return o.appendData(dst)
 	}
-	o.withBytes(func(raw []byte) { dst = append(dst, raw...) })
+	o.WithBytes(func(raw []byte) { dst = append(dst, raw...) })
 	return dst
 }
 
 // isWhole reports whether blocks and data hold the object's bytes as they are.
 func (o *Object) isWhole() bool { return !o.patched && !o.deflated }
 
-// withBytes calls read with the object's bytes. read must neither change nor
+// WithBytes calls read with the object's bytes. read must neither change nor
 // keep them.
-func (o *Object) withBytes(read func(raw []byte)) {
+func (o *Object) WithBytes(read func(raw []byte)) {
 	if o.isWhole() && o.blocks == nil {
 		read(unsafeBytes(o.data))
 		return
@@ -62,7 +62,7 @@ func (o *Object) withBytes(read func(raw []byte)) {
 	read(s.window[begin:])
 }
 
-// withMetadata is like withBytes, but may leave out the bytes after the
+// withMetadata is like WithBytes, but may leave out the bytes after the
 // metadata. That saves joining the blocks of a large object. It is possible
 // only if the end of the metadata is known, which means that o.metadataEnd is
 // not 0.
@@ -71,7 +71,7 @@ func (o *Object) withMetadata(read func(raw []byte)) {
 	if o.isWhole() && isInFirstBlock {
 		read((*o.blocks)[0][:])
 	} else {
-		o.withBytes(read)
+		o.WithBytes(read)
 	}
 }
 
