@@ -2,6 +2,7 @@ package dropin
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"reflect"
 
@@ -9,8 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/json"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/gocampus/hark/internal/encoding/chunk"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
@@ -46,10 +48,14 @@ func (s *source) decode(object *wire.Object) receivedObject {
 func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind) receivedObject {
 	received := receivedObject{key: object.Key(), version: object.ResourceVersion()}
 	example := s.informer.example
-	switch example.(type) {
-	case runtime.Unstructured:
+	_, isUnstructured := example.(runtime.Unstructured)
+	_, isMetadata := example.(*metav1.PartialObjectMetadata)
+	switch {
+	case s.informer.encoder.plan != nil && object.Encoding() == wire.Protobuf:
+		s.decodeBuiltIn(object, &received)
+	case isUnstructured:
 		received.value, received.err = s.decodeUnstructured(object, implied)
-	case *metav1.PartialObjectMetadata:
+	case isMetadata:
 		received.value = new(metav1.PartialObjectMetadata)
 		received.err = codec.Decode(s.declaredKind, object, received.value)
 	default:
@@ -63,6 +69,44 @@ func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind
 		metadata.SetManagedFields(nil)
 	}
 	return received
+}
+
+// decodeBuiltIn decodes an object whose bytes the store could keep.
+func (s *source) decodeBuiltIn(object *wire.Object, received *receivedObject) {
+	i := s.informer
+
+	// Most objects of a relist are unchanged. They need no decoding, unless a
+	// transform could notice that it is not called.
+	if i.transformEffect != mayChangeAnything {
+		if stored := i.core.Store().GetStored(object.Key()); stored != nil && stored.Equal(object) {
+			received.unchanged = stored
+			return
+		}
+	}
+
+	var strings chunk.Strings
+	var value metav1.Object
+	object.WithBytes(func(raw []byte) { value, received.err = i.encoder.decodeWire(raw, &strings) })
+	if received.err != nil {
+		received.err = codec.DecodeError(object, value, received.err)
+	}
+	received.value = value
+	received.encoded = object
+	received.hasManagedFields = len(value.GetManagedFields()) > 0
+	received.longText = strings.LongText()
+}
+
+// skipsManagedFields reports whether managedFields may be cut out of the bytes before
+// these are decoded, because the program could never see them.
+func (s *source) skipsManagedFields() bool {
+	isDropped := s.dropsManagedFields.Load() || s.informer.transformEffect == stripsManagedFields
+
+	// A type with a decoder of its own could keep them anywhere.
+	example := s.informer.example
+	_, isUnstructured := example.(*unstructured.Unstructured)
+	_, hasObjectMeta := example.(metav1.ObjectMetaAccessor)
+	_, decodesItself := example.(json.Unmarshaler)
+	return isDropped && (isUnstructured || (hasObjectMeta && !decodesItself))
 }
 
 // decodeUnstructured decodes an object as a dynamic client does. The result is
@@ -92,7 +136,7 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 	if object.Encoding() == wire.JSON {
 		// The bytes are copied, because an UnmarshalJSON may keep parts of its
 		// input.
-		return json.Unmarshal(object.AppendBytes(nil), into)
+		return utiljson.Unmarshal(object.AppendBytes(nil), into)
 	}
 
 	// Decode sets the kind, but a typed client leaves it empty, because an object

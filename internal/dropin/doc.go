@@ -10,6 +10,7 @@
 //	response.go   reads the response, or takes the ListerWatcher's decoded objects
 //	decode.go     decodes an object of the response, as client-go would
 //	encoder.go    calls the transform, and writes its result as compact bytes
+//	transform.go  knows the transforms whose result needs no check
 //	stream.go     hands these to the reflector, or deals with the failure
 //	(informer)    stores them, and queues an event for each handler
 //	handler.go    calls the user's handler with the decoded object

@@ -12,7 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
+	"github.com/gocampus/hark/internal/encoding/chunk"
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/flat"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -20,16 +23,19 @@ import (
 // object passes through three steps, all within toStored:
 //
 //  1. The user's transform changes it.
-//  2. codec writes the result in the flat form (see package flat), which mirrors
-//     the Go value. JSON and protobuf would not do, because a transform may set
-//     fields that they omit.
+//  2. The result becomes bytes. These are the server's own protobuf if that is certain
+//     to yield the result again. Otherwise codec writes the flat form (see package
+//     flat), which mirrors the Go value, because a transform may set fields that JSON
+//     and protobuf omit. JSON is never kept, because it is slow to decode.
 //  3. compactor shrinks these bytes.
 //
 // Encoding requires the lock SharedIndexInformer.transforming. Readers do not
-// take that lock: they use only codec, to decode.
+// take that lock: they use only plan and codec, to decode.
 type encoder struct {
-	valueType reflect.Type // the example's type; values of other types stay decoded
-	codec     *flat.Codec  // nil if all values stay decoded
+	valueType reflect.Type   // the example's type; values of other types stay decoded
+	plan      *protobuf.Plan // nil unless the store may keep protobuf
+	codec     *flat.Codec    // nil if all values stay decoded
+	cutter    wire.Cutter
 	compactor wire.Compactor
 	hasLogged bool // set by logDecoded
 }
@@ -37,11 +43,60 @@ type encoder struct {
 // newEncoder returns an encoder for values of the example's type.
 func newEncoder(example runtime.Object) encoder {
 	e := encoder{valueType: reflect.TypeOf(example)}
-	_, hasMetadata := example.(metav1.Object)
-	if hasMetadata && e.valueType.Kind() == reflect.Pointer {
-		e.codec = flat.NewCodec(e.valueType)
+	if _, hasMetadata := example.(metav1.Object); !hasMetadata || e.valueType.Kind() != reflect.Pointer {
+		return e
+	}
+	e.codec = flat.NewCodec(e.valueType)
+
+	// A PartialObjectMetadata gets a kind that its bytes lack.
+	_, isMetadata := example.(*metav1.PartialObjectMetadata)
+	if plan := codec.ProtobufPlanFor(e.valueType.Elem()); plan != nil && plan.IsBuiltIn() && !isMetadata {
+		e.plan = plan
 	}
 	return e
+}
+
+// decodeWire decodes protobuf, which requires e.plan. The value is returned even with an
+// error.
+func (e *encoder) decodeWire(raw []byte, strings *chunk.Strings) (metav1.Object, error) {
+	value := reflect.New(e.valueType.Elem()).Interface()
+	return value.(metav1.Object), e.plan.Decode(raw, value.(protobuf.Message), strings)
+}
+
+// valueOf returns the value of a stored object. That is a new one, unless the object
+// stays decoded. Protobuf was decoded when it arrived, so there is no error.
+func (e *encoder) valueOf(object *wire.Object) (value any) {
+	if object.Encoding() == wire.Flat {
+		return flat.Value(object)
+	}
+	object.WithBytes(func(raw []byte) { value, _ = e.decodeWire(raw, new(chunk.Strings)) })
+	return value
+}
+
+// valueSharingText is like valueOf, but the long strings of the result point into
+// expanded, which holds the bytes of object and must never change.
+func (e *encoder) valueSharingText(object *wire.Object, expanded []byte) any {
+	if object.Encoding() == wire.Flat {
+		return e.codec.DecodeText(expanded)
+	}
+	value, _ := e.decodeWire(expanded, new(chunk.Sharing(expanded)))
+	return value
+}
+
+// isSameState reports whether two stored objects are one version with equal values. Such
+// a version must keep its pointer, although a list, a watch and the response to a write
+// may deliver it in different bytes, for example as JSON and as protobuf.
+func (e *encoder) isSameState(a, b *wire.Object) bool {
+	if a.Version() != b.Version() || a.UID() != b.UID() {
+		return false
+	}
+
+	// Equal values have equal flat forms, and a value that stays decoded must not be read.
+	areFlat := a.Encoding() == wire.Flat && b.Encoding() == wire.Flat
+	if areFlat || flat.Unwrap(a) != nil || flat.Unwrap(b) != nil {
+		return a.Equal(b)
+	}
+	return a.Equal(b) || reflect.DeepEqual(e.valueOf(a), e.valueOf(b))
 }
 
 var (
@@ -54,7 +109,11 @@ var (
 
 // toStored runs the transform on a value that has arrived, and returns the result
 // in the form that the store keeps, with the server's UID and resourceVersion.
-func (i *SharedIndexInformer) toStored(value any) (object *wire.Object, err error) {
+func (i *SharedIndexInformer) toStored(received receivedObject) (object *wire.Object, err error) {
+	if received.unchanged != nil {
+		return received.unchanged, nil
+	}
+
 	i.transforming.lock()
 	defer i.transforming.unlock()
 
@@ -62,12 +121,13 @@ func (i *SharedIndexInformer) toStored(value any) (object *wire.Object, err erro
 	// remains.
 	defer utilruntime.HandleCrash()
 	err = errPanicked
-	object, err = i.transformAndEncode(value)
+	object, err = i.transformAndEncode(received)
 	return object, err
 }
 
 // transformAndEncode does the work of toStored. The caller holds i.transforming.
-func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error) {
+func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire.Object, error) {
+	value := received.value
 	sent, err := meta.Accessor(value)
 	if err != nil {
 		return nil, err
@@ -95,10 +155,37 @@ func (i *SharedIndexInformer) transformAndEncode(value any) (*wire.Object, error
 	// Readers may get this very value, so client-go's mutation detector must know
 	// it.
 	i.mutations.AddObject(value)
+	if encoded := i.wireFormOf(value, received); encoded != nil {
+		return i.compact(encoded, value, received.longText > encoded.Size()/2), nil
+	}
+
 	header := flat.HeaderOf(result)
 	header.UID = uid
 	header.ResourceVersion = version
 	return i.encode(header, value), nil
+}
+
+// wireFormOf returns the bytes that have arrived if they are certain to yield value, the
+// result of the transform. It removes their managedFields if value has none. Otherwise
+// it returns nil. The caller holds i.transforming.
+func (i *SharedIndexInformer) wireFormOf(value any, received receivedObject) *wire.Object {
+	e := &i.encoder
+	encoded := received.encoded
+	if encoded == nil || reflect.TypeOf(value) != e.valueType {
+		return nil
+	}
+	if received.hasManagedFields && value.(metav1.Object).GetManagedFields() == nil {
+		encoded = e.cutter.Cut(encoded)
+	}
+
+	isExact := true
+	if i.transformEffect == mayChangeAnything {
+		encoded.WithBytes(func(raw []byte) { isExact = e.plan.Matches(raw, value.(protobuf.Message)) })
+	}
+	if !isExact {
+		return nil
+	}
+	return encoded
 }
 
 // checkNamespace enforces RequireNamespace. A cluster-scoped object passes.
@@ -111,7 +198,7 @@ func (i *SharedIndexInformer) checkNamespace(object metav1.Object) error {
 	return nil
 }
 
-// encode returns the stored form of a value, which is normally compact bytes.
+// encode returns the stored form of a value, which is normally its compact flat form.
 // If encoding and decoding would change the value, the result holds the Go
 // value itself instead. header is the metadata that the store may read without
 // decoding. The caller holds i.transforming.
@@ -127,10 +214,17 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 		i.logDecoded("its DeepCopyObject makes no exact copy")
 		return flat.Wrap(header, value)
 	}
+	return i.compact(encoded, value, isText)
+}
+
+// compact returns the object that the store keeps for encoded, the bytes of value.
+// isText says that they consist mostly of text. The caller holds i.transforming.
+func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bool) *wire.Object {
+	e := &i.encoder
 
 	// An unchanged object, as in a relist, needs no second copy.
 	stored := i.core.Store().GetStored(encoded.Key())
-	if stored != nil && stored.Equal(encoded) {
+	if stored != nil && e.isSameState(stored, encoded) {
 		return stored
 	}
 

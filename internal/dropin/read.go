@@ -150,7 +150,7 @@ func (i *SharedIndexInformer) Share(object *wire.Object) any {
 // decodeShared is the decoded.DecodeFunc of SharedIndexInformer.values. Readers
 // share the result, so it is registered with client-go's mutation detector.
 func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
-	value := flat.Value(object)
+	value := i.encoder.valueOf(object)
 	i.mutations.AddObject(value)
 	return value, nil
 }
@@ -173,9 +173,9 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 	// ConfigMaps would need eight times the memory.
 	if object.IsText() {
 		firstByte, _ := i.texts.Read(object, listLength, expand)
-		return i.encoder.codec.DecodeText(unsafe.Slice(firstByte.(*byte), object.Size()))
+		return i.encoder.valueSharingText(object, unsafe.Slice(firstByte.(*byte), object.Size()))
 	}
-	return flat.Value(object)
+	return i.encoder.valueOf(object)
 }
 
 // expand is the decoded.DecodeFunc of SharedIndexInformer.texts. It returns the

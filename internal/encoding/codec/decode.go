@@ -58,10 +58,14 @@ func Decode(gvk schema.GroupVersionKind, obj *wire.Object, into any) error {
 		return errors.New("decode: there is no object")
 	}
 	if err := decodeInto(obj, gvk, into); err != nil {
-		return fmt.Errorf("decode %s at version %s into %T: %w",
-			obj.Key(), obj.ResourceVersion(), into, err)
+		return DecodeError(obj, into, err)
 	}
 	return nil
+}
+
+// DecodeError adds the object and the type to the error of a decoder.
+func DecodeError(obj *wire.Object, into any, err error) error {
+	return fmt.Errorf("decode %s at version %s into %T: %w", obj.Key(), obj.ResourceVersion(), into, err)
 }
 
 // decodeInto resets into, and chooses the decoder for its type and the object's

@@ -149,22 +149,43 @@ func (s *scanner) cutManagedFields(f *frame, start int) {
 // ListReader or WatchReader would return it. The copy has no view and none of
 // the marks, such as that of MarkSecret. If the bytes cannot be read,
 // WithoutManagedFields returns o itself.
-func (o *Object) WithoutManagedFields() *Object {
-	var edited *Object
-	var err error
+func (o *Object) WithoutManagedFields() (edited *Object) {
 	if o.encoding == Protobuf {
-		r := reader{encoding: Protobuf, frame: frame{object: o.AppendBytes(nil)}}
-		edited, err = r.readObject()
-	} else {
-		// For JSON, only the readers of lists and watches look for the field.
-		// So wrap the object in a list, and read it from there.
-		list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
-		r := NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)})
-		edited, err = r.Next()
+		o.WithBytes(func(raw []byte) { edited = new(Cutter).cut(raw, o).Clone() })
+		return edited
 	}
 
+	// For JSON, only the readers of lists and watches look for the field.
+	// So wrap the object in a list, and read it from there.
+	list := append(o.AppendBytes([]byte(`{"items":[`)), "]}"...)
+	edited, err := NewListReader(bytes.NewReader(list), JSON, Options{MaxObject: len(list)}).Next()
 	if err != nil {
 		return o
 	}
 	return edited.Clone()
+}
+
+// Cutter removes managedFields from one object after another, and reuses its memory.
+// The zero value is ready to use. It is not safe for concurrent use.
+type Cutter struct{ reader reader }
+
+// Cut is like Object.WithoutManagedFields, but its result may be borrowed: it is valid
+// only until the next call, and only as long as o is.
+func (c *Cutter) Cut(o *Object) *Object {
+	if o.encoding != Protobuf || !o.isWhole() || o.blocks != nil {
+		return o.WithoutManagedFields()
+	}
+	return c.cut(unsafeBytes(o.data), o)
+}
+
+// cut returns a borrowed object for raw, the protobuf of o, or else o itself.
+func (c *Cutter) cut(raw []byte, o *Object) *Object {
+	c.reader.clearFrame()
+	c.reader.encoding = Protobuf
+	c.reader.frame.object = raw
+	edited, err := c.reader.readObject()
+	if err != nil {
+		return o
+	}
+	return edited
 }

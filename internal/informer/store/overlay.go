@@ -23,6 +23,8 @@ import (
 //
 // An overlay is guarded by Store.mu.
 type overlay struct {
+	isSameState func(a, b *wire.Object) bool // see Options; it never changes
+
 	// reached is the version up to which the records have every change, or 0 if
 	// that is unknown. It is Store.version as a number, except that
 	// Writer.DeleteAt raises it early.
@@ -147,7 +149,7 @@ func (o *overlay) reuse(object *wire.Object) *wire.Object {
 		if !canBeStored {
 			continue
 		}
-		if a.object.Equal(object) {
+		if o.isSameState(a.object, object) {
 			return a.object
 		}
 	}

@@ -74,11 +74,20 @@ type Options struct {
 	// PassesPanics lets the panic of an index function reach the caller of the
 	// Writer. The change that has caused it is not stored.
 	PassesPanics bool
+
+	// IsSameState reports whether the response to a write and an object from the watch
+	// hold the same state. It is called under the store's lock. The default is
+	// wire.Object.Equal.
+	IsSameState func(a, b *wire.Object) bool
 }
 
 // New returns an empty store and its Writer.
 func New(o Options) (*Store, *Writer) {
 	s := &Store{records: map[watch.Key]*record{}, passesPanics: o.PassesPanics}
+	s.overlay.isSameState = o.IsSameState
+	if o.IsSameState == nil {
+		s.overlay.isSameState = (*wire.Object).Equal
+	}
 	for _, name := range slices.Sorted(maps.Keys(o.Indexes)) {
 		s.indexes = append(s.indexes, s.newIndex(name, o.Indexes[name]))
 	}

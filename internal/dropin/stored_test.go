@@ -1,0 +1,135 @@
+package dropin_test
+
+import (
+	"maps"
+	"reflect"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/watch"
+)
+
+func withContentType(config *rest.Config, contentType string) *rest.Config {
+	config = rest.CopyConfig(config)
+	config.ContentType = contentType
+	config.AcceptContentTypes = contentType
+	return config
+}
+
+// newProtobufWorld returns a World on Hark whose objects arrive in protobuf, and have
+// managedFields.
+func newProtobufWorld(t *testing.T, b contract.Backend) *contract.World {
+	w := newTrackingWorld(t, b)
+	w.Connect(withContentType(w.Config, wire.ContentTypeProtobuf))
+	w.Build("", nil)
+	return w
+}
+
+// harkInformer returns the informer of a World without the factory's typed wrapper.
+func harkInformer(w *contract.World) *dropin.SharedIndexInformer {
+	return w.Factory.InformerFor(&corev1.ConfigMap{}, nil).(*dropin.SharedIndexInformer)
+}
+
+func TestInformer_keepsProtobufOnlyIfItYieldsTheTransformedObject(t *testing.T) {
+	type configMap = corev1.ConfigMap
+	for name, test := range map[string]struct {
+		change func(*configMap)
+		want   wire.Encoding
+	}{
+		"no transform":   {nil, wire.Protobuf},
+		"no change":      {func(*configMap) {}, wire.Protobuf},
+		"managedFields":  {func(o *configMap) { o.ManagedFields = nil }, wire.Protobuf},
+		"an equal map":   {func(o *configMap) { o.Labels = maps.Clone(o.Labels) }, wire.Protobuf},
+		"an empty list":  {func(o *configMap) { o.ManagedFields = o.ManagedFields[:0] }, wire.Flat},
+		"a manager":      {func(o *configMap) { o.ManagedFields[0].Manager = "other" }, wire.Flat},
+		"also a label":   {func(o *configMap) { o.ManagedFields, o.Labels["v"] = nil, "2" }, wire.Flat},
+		"the kind":       {func(o *configMap) { o.Kind = "ConfigMap" }, wire.Flat},
+		"the time zone":  {func(o *configMap) { o.CreationTimestamp.Time = o.CreationTimestamp.UTC() }, wire.Flat},
+		"an empty value": {func(o *configMap) { o.Data = map[string]string{} }, wire.Flat},
+	} {
+		for _, b := range contract.WithOwnWrites {
+			contract.RunInBubble(t, name+"/"+b.Title, func(t *testing.T) {
+				w := newProtobufWorld(t, b)
+				if test.change != nil {
+					rig.Must(t, w.Informer.SetTransform(func(obj any) (any, error) {
+						test.change(obj.(*configMap))
+						return obj, nil
+					}))
+				}
+
+				createManaged(w, w.Config, "listed")
+				w.Start()
+				createManaged(w, w.Server.Config(), "watched")
+				rig.Settle(time.Second)
+				w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+				createManaged(w, w.Config, "written")
+
+				for _, name := range []string{"listed", "watched", "written"} {
+					want := must.Get(w.Client.CoreV1().ConfigMaps("default").Get(w.Context(), name, metav1.GetOptions{}))
+					if test.change != nil {
+						test.change(want)
+					}
+
+					// The value that has arrived must be gone, so that the bytes are read.
+					rig.Settle(time.Millisecond)
+					runtime.GC()
+					if got := must.Get(w.Lister.ConfigMaps("default").Get(name)); !reflect.DeepEqual(got, want) {
+						t.Errorf("%s: got %#v, want %#v", name, got, want)
+					}
+					stored := harkInformer(w).Get(watch.Key{Namespace: "default", Name: name})
+					rig.WantEqual(t, stored.Encoding(), test.want)
+				}
+			})
+		}
+	}
+}
+
+func TestInformer_hasOnePointerForAVersionInTwoEncodings(t *testing.T) {
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := newProtobufWorld(t, contract.WithOwnWrites[0])
+		w.Start()
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+
+		inJSON := kubernetes.NewForConfigOrDie(withContentType(w.Config, wire.ContentTypeJSON))
+		must.Get(inJSON.CoreV1().ConfigMaps("default").Create(w.Context(), contract.Object("a=1"), metav1.CreateOptions{}))
+		written := must.Get(w.Lister.ConfigMaps("default").Get("a"))
+
+		rig.Settle(2 * time.Minute)
+		if watched := must.Get(w.Lister.ConfigMaps("default").Get("a")); watched != written {
+			t.Errorf("the event has replaced the pointer:\n%#v\n%#v", written, watched)
+		}
+	})
+}
+
+func TestCopy_sharesTheTextOfProtobuf(t *testing.T) {
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := newProtobufWorld(t, contract.Wrapped[0])
+		sent := contract.Object("a=1")
+		sent.Data = map[string]string{"text": strings.Repeat("some text ", 1000)}
+		w.PutObject(sent)
+		w.Start()
+		runtime.GC()
+
+		i := harkInformer(w)
+		stored := i.Get(watch.Key{Namespace: "default", Name: "a"})
+		first := i.Copy(stored, decoded.NoList).(*corev1.ConfigMap).Data["text"]
+		second := i.Copy(stored, decoded.NoList).(*corev1.ConfigMap).Data["text"]
+		isShared := reflect.ValueOf(first).UnsafePointer() == reflect.ValueOf(second).UnsafePointer()
+		contract.Expect(t, "protobuf true true true",
+			stored.Encoding(), first == sent.Data["text"], isShared, stored.StoredSize() < 1000)
+	})
+}
