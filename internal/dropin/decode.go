@@ -10,10 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/encoding/chunk"
 	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/jsondecode"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
@@ -136,7 +136,7 @@ func decodeTyped(object *wire.Object, into runtime.Object) error {
 	if object.Encoding() == wire.JSON {
 		// The bytes are copied, because an UnmarshalJSON may keep parts of its
 		// input.
-		return utiljson.Unmarshal(object.AppendBytes(nil), into)
+		return jsondecode.Unmarshal(object.AppendBytes(nil), into)
 	}
 
 	// Decode sets the kind, but a typed client leaves it empty, because an object

@@ -29,7 +29,7 @@ var layers = [][]string{
 
 	// Stored objects, and the connection.
 	{"internal/encoding/chunk", "internal/encoding/dedup"},
-	{"internal/encoding/protobuf", "internal/encoding/wire"},
+	{"internal/encoding/jsondecode", "internal/encoding/protobuf", "internal/encoding/wire"},
 	{"internal/encoding/flat", "internal/encoding/view", "internal/writes"},
 	{"internal/encoding/codec", "internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},
@@ -70,6 +70,15 @@ var layers = [][]string{
 // of Kubernetes. A program links them only if it imports one of them itself.
 var optional = []string{
 	"internal/dash", "observe/dash", "observe/metrics", "observe/tracing", "controllerruntime/harkctrl",
+}
+
+// librariesForSpeed are the dependencies beyond those of Kubernetes that every program
+// links, by the one package that may import them. Neither has dependencies of its own.
+var librariesForSpeed = map[string][]string{
+	"internal/encoding/jsondecode": {
+		"github.com/go-json-experiment/json", "github.com/go-json-experiment/json/jsontext",
+		"github.com/go-json-experiment/json/v1",
+	},
 }
 
 // plain are the packages that must not import Kubernetes' libraries, or the
@@ -123,6 +132,7 @@ func TestImports_followTheLayers(t *testing.T) {
 					"between the supported versions of Kubernetes", dir, imported)
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case dir == "internal/support/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
+			case slices.Contains(librariesForSpeed[dir], imported):
 			case slices.Contains(plain, dir) &&
 				(strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)

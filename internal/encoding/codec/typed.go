@@ -5,9 +5,8 @@ import (
 	"reflect"
 	"sync"
 
-	"k8s.io/apimachinery/pkg/util/json"
-
 	"github.com/gocampus/hark/internal/encoding/chunk"
+	"github.com/gocampus/hark/internal/encoding/jsondecode"
 	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -20,7 +19,7 @@ import (
 // value. decodeTyped neither checks nor sets the kind.
 func decodeTyped(obj *wire.Object, into any) (err error) {
 	if obj.Encoding() == wire.JSON {
-		return decodeFromCopy(obj, func(raw []byte) error { return json.Unmarshal(raw, into) })
+		return decodeFromCopy(obj, func(raw []byte) error { return jsondecode.Unmarshal(raw, into) })
 	}
 
 	plan := ProtobufPlanFor(reflect.TypeOf(into).Elem())

@@ -16,9 +16,8 @@ package view
 import (
 	"reflect"
 
-	"k8s.io/apimachinery/pkg/util/json"
-
 	"github.com/gocampus/hark/internal/encoding/chunk"
+	"github.com/gocampus/hark/internal/encoding/jsondecode"
 	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
@@ -116,7 +115,7 @@ func (p *Plan) decodeNew(object *wire.Object) any {
 func (p *Plan) Decode(object *wire.Object, into any) error {
 	raw := object.AppendBytes(nil)
 	if object.Encoding() == wire.JSON {
-		return json.Unmarshal(raw, into)
+		return jsondecode.Unmarshal(raw, into)
 	}
 	if !p.ReadsProtobuf {
 		return errNoProtobuf

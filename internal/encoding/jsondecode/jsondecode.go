@@ -1,0 +1,49 @@
+// Package jsondecode decodes JSON with the result of apimachinery's decoder, in about
+// half the time.
+//
+// It uses json/v2, which is stricter than apimachinery: it refuses invalid UTF-8, for
+// example. Whatever it refuses is decoded again by apimachinery, so errors are the
+// same too. A type for which the two could both succeed and still differ never gets to
+// json/v2: see isPlain.
+//
+// json/v2 is part of the standard library from Go 1.27 on. Its authors publish it for
+// Go 1.26 as the module that this package imports.
+package jsondecode
+
+import (
+	"reflect"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+	"k8s.io/apimachinery/pkg/util/json"
+)
+
+// repeatedNames makes json/v2 merge the values of a repeated name as apimachinery does.
+// To refuse them, it would keep a table of all names, which for a large managedFields
+// takes several times the memory of the input.
+var repeatedNames = jsonv2.JoinOptions(
+	jsontext.AllowDuplicateNames(true), jsonv1.MergeWithLegacySemantics(true))
+
+// Unmarshal is like that of k8s.io/apimachinery/pkg/util/json: names are matched with
+// their case, and integers in a map[string]any become int64. into must be a non-nil
+// pointer to a zero value. If the input is unusual, the UnmarshalJSON methods within the
+// value may be called twice.
+func Unmarshal(data []byte, into any) error {
+	if unmarshalQuickly(data, into) {
+		return nil
+	}
+
+	reflect.ValueOf(into).Elem().SetZero()
+	return json.Unmarshal(data, into)
+}
+
+// unmarshalQuickly returns false if apimachinery must decide, and into may then be
+// partly filled.
+func unmarshalQuickly(data []byte, into any) bool {
+	if tree, isTree := into.(*map[string]any); isTree {
+		*tree = readTree(data)
+		return *tree != nil
+	}
+	return isPlain(reflect.TypeOf(into).Elem()) && jsonv2.Unmarshal(data, into, repeatedNames) == nil
+}
