@@ -3,7 +3,9 @@ package keystate
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,6 +30,21 @@ func TestTable_agreesWithItsModel(t *testing.T) {
 			r.compare()
 		}
 	})
+}
+
+// The name in a key may point into its object, which it then keeps alive.
+func TestTable_keepsTheNewestCopyOfAKey(t *testing.T) {
+	older := keyOf("a", "name")
+	newer := keyOf("a", strings.Clone(older.Name))
+
+	table := New[int, string]()
+	table.Begin(older, 1, time.Time{})
+	table.End(newer, Ending{HasWorkLeft: true, IsWaiting: true}, time.Time{})
+
+	kept := table.Keys()[0]
+	if reflect.ValueOf(kept.Name).Pointer() != reflect.ValueOf(newer.Name).Pointer() {
+		t.Error("the table still refers to the name in the older key")
+	}
 }
 
 // park lets a key without an object fail for good.

@@ -65,7 +65,7 @@ func (m *model) begin(k Key, reconcile int, now time.Time) History[string] {
 	})
 	newest := map[string]Expectation[string]{}
 	for _, e := range m.events[k] {
-		newest[e.Cache+e.Write.Key.Name] = e
+		newest[e.Cache+"/"+e.Write.Key.Namespace+"/"+e.Write.Key.Name] = e
 	}
 	history.Expected = slices.SortedFunc(maps.Values(newest), compareEvents)
 
@@ -258,9 +258,10 @@ func (r *trial) addWait(k Key, done Channel) {
 }
 
 func (r *trial) expect(k Key) {
+	changed := watch.Key{Namespace: fmt.Sprint(r.flip()), Name: fmt.Sprint(r.flip())}
 	e := Expectation[string]{
 		Cache:      fmt.Sprint(r.flip()),
-		Write:      informer.PendingWrite{Key: watch.Key{Name: fmt.Sprint(r.flip())}, Writer: r.step},
+		Write:      informer.PendingWrite{Key: changed, Writer: r.step},
 		MinVersion: r.random.Uint64N(3),
 	}
 	r.table.Expect(k, e)
