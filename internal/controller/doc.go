@@ -96,7 +96,7 @@
 //	scopeFollower    the namespaces that enter and leave the caches
 //	mapper           events → keys; failed mappings, and rounds that queue all keys
 //	scheduler        the queue, the state of the terms, and the keystate.Table
-//	keystate.Table   one record for each key that is not idle. It has no lock or clock.
+//	keystate.Table   one record for each key that needs one. It has no lock or clock.
 //	sourceSet        the sources
 //	report.Reporter  what observers and the log are told. It decides nothing.
 //
