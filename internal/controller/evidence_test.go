@@ -182,11 +182,12 @@ func TestList_goesOnBesideASkippedObjectOnlyWithAllowStale(t *testing.T) {
 			manager := w.ManagerWith(hark.ManagerOptions{
 				Cache: hark.CacheOptions{AllowStale: allowStale}, Logger: log.Logger(),
 			})
-			o := rig.Idle
-			o.Watches = []hark.Watch{
-				hark.Reads[unstructured.Unstructured]().OfKind(corev1.SchemeGroupVersion.WithKind("ConfigMap")),
-			}
-			c := hark.New(manager, o)
+			c := hark.New(manager, hark.Options[unstructured.Unstructured]{
+				GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+				Reconcile: func(context.Context, *hark.Cache, hark.Key, *unstructured.Unstructured) (hark.Result, error) {
+					return hark.Result{}, nil
+				},
+			})
 			rig.Start(t, c)
 			rig.Settle(time.Minute)
 
@@ -200,6 +201,9 @@ func TestList_goesOnBesideASkippedObjectOnlyWithAllowStale(t *testing.T) {
 			if len(log.Logged("repair or delete")) == 0 {
 				t.Errorf("the log has no advice: %q", log.Logged(""))
 			}
+
+			// All replicas have the fault, so it must not take them out of their Service.
+			rig.WantEqual(t, rig.Readyz(manager), http.StatusOK)
 		})
 	}
 }

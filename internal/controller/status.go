@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/chans"
@@ -72,9 +73,8 @@ func describeWait(s *telemetry.Status) string {
 func describeStaleKind(informers []telemetry.Informer) string {
 	isUsable := map[schema.GroupKind]bool{}
 	for _, i := range informers {
-		isCurrent := func(w informer.WatchStatus) bool { return !w.Stale && !w.Unavailable }
 		isDispensable := i.Options.Optional || i.Options.AllowStale
-		isUpToDate := !i.Reflector.Stale || slices.ContainsFunc(i.Watches, isCurrent)
+		isUpToDate := !i.Reflector.Stale || slices.ContainsFunc(i.Watches, followsServer)
 		if isDispensable || isUpToDate {
 			isUsable[i.Kind.GVK.GroupKind()] = true
 		}
@@ -86,6 +86,14 @@ func describeStaleKind(informers []telemetry.Informer) string {
 		}
 	}
 	return ""
+}
+
+// followsServer reports whether a watch is up to date, apart from objects that it
+// cannot read. One such object would otherwise make all replicas unready, which
+// blocks their rollout and their webhooks.
+func followsServer(w informer.WatchStatus) bool {
+	hasSkipped := w.Reason != nil && w.Reason.Type == watcherr.BadObject
+	return !w.Unavailable && (!w.Stale || hasSkipped)
 }
 
 // replicasStatus returns the state of the Leases as this controller sees it.
