@@ -504,10 +504,11 @@ var troubles = map[string]onCall{
 		plant: func(o *operator, _, _ *pod) {
 			o.server.Inject(harktest.Fault{Resource: "leases", Code: 500})
 		},
-		after:  40 * time.Second,
+		after:  45 * time.Second,
 		firing: []string{"NobodyWorks"},
 		leader: told{
 			1,
+			// The restarted process counts from its start, 11 s after the fault began.
 			[]string{"sites, services: no leader", "Lease default/operator", "injected fault 3"},
 			[]string{"no leader"},
 			[]string{"lease lost"},
