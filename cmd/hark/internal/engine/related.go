@@ -41,7 +41,7 @@ func (e *Engine) AddOptional(
 
 func (e *Engine) addRelated(r Relation, s *source) error {
 	s.reader = snapshot.NewReader(s.selection, s.informer, r.relatedValue, s.optional != "")
-	if err := r.addIndex(s.informer, r.relatedValue); err != nil {
+	if err := s.informer.AddIndex(string(r), r.indexRelated); err != nil {
 		return err
 	}
 
@@ -128,9 +128,10 @@ func (e *Engine) keysRelatedTo(r Relation, event informer.Event) []controller.Ke
 		if related == nil {
 			continue
 		}
+		candidates := []informer.Term{{Index: string(r), Values: r.candidateValues(related)}}
 		for _, p := range e.primarySources() {
 			resource := p.selection.Kind().String()
-			for o := range p.informer.Store().Indexed(string(r), r.relatedValue(related)) {
+			for _, o := range p.informer.Store().Select(candidates, 0 /* no limit */) {
 				if r.joins(p.selection.Kind(), o, related) {
 					keys = append(keys, controller.Key{Resource: resource, Key: o.Key()})
 				}
@@ -155,8 +156,8 @@ func (r Relation) joins(kind kube.Kind, primary, related *wire.Object) bool {
 	if r == Referenced && !mayContain(primary, name) {
 		return false
 	}
-	hasName := r.namesIn(kind, primary)
-	return hasName(name)
+	names := r.namesIn(kind, primary)
+	return names == nil || names.Has(name)
 }
 
 // plainName matches the names that JSON and protobuf both write as they are.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/cmd/hark/internal/follow"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -91,35 +92,33 @@ func (r Relation) allows(primary, related *wire.Object) bool {
 	return ownerNamespace == "" || ownerNamespace == related.Key().Namespace
 }
 
-// namesIn returns a function that reports whether a related object of a given
-// name can belong to a primary object. Only Referenced restricts the names. If
-// the primary object cannot be decoded, all names pass, so that a run follows
-// and reports the error.
-func (r Relation) namesIn(kind kube.Kind, primary *wire.Object) func(name string) bool {
-	everyName := func(string) bool { return true }
+// namesIn returns the names of the objects that can belong to a primary object,
+// or nil for all names. Only Referenced restricts them. If the primary object
+// cannot be decoded, all names pass, so that a run follows and reports the error.
+func (r Relation) namesIn(kind kube.Kind, primary *wire.Object) sets.Set[string] {
 	if r != Referenced {
-		return everyName
+		return nil
 	}
 
 	object, err := follow.Decode(kind, primary)
 	if err != nil {
-		return everyName
+		return nil
 	}
 
 	// The strings in managedFields, such as the names of managers, refer to no
 	// objects.
 	unstructured.RemoveNestedField(object, "metadata", "managedFields")
-	found := map[string]bool{}
-	collectStrings(object, found)
-	return func(name string) bool { return found[name] }
+	names := sets.Set[string]{}
+	collectStrings(object, names)
+	return names
 }
 
 // collectStrings adds the strings in a JSON value to a set, without the names
 // of fields.
-func collectStrings(value any, set map[string]bool) {
+func collectStrings(value any, set sets.Set[string]) {
 	switch value := value.(type) {
 	case string:
-		set[value] = true
+		set.Insert(value)
 	case []any:
 		for _, item := range value {
 			collectStrings(item, set)
@@ -131,10 +130,48 @@ func collectStrings(value any, set map[string]bool) {
 	}
 }
 
-// addIndex adds the index of the relation to an informer. value is primaryValue
-// or relatedValue.
-func (r Relation) addIndex(i *informer.Informer, value func(*wire.Object) string) error {
-	return i.AddIndex(string(r), func(dst []string, o *wire.Object) ([]string, error) {
-		return append(dst, value(o)), nil
-	})
+// These bound the memory that one primary object takes in the index of Referenced.
+const (
+	maxIndexedNames = 500
+	maxIndexedBytes = 100 // of a name
+)
+
+// indexPrimary returns the index function for the primary objects of a kind.
+//
+// With Referenced, an object is indexed under each of its strings, so that a change
+// need not look at all objects of its namespace. One with too many strings is indexed
+// under its primaryValue instead, and is a candidate for each change there.
+func (r Relation) indexPrimary(kind kube.Kind) informer.IndexFunc {
+	return func(dst []string, o *wire.Object) ([]string, error) {
+		group := r.primaryValue(o)
+		names := r.namesIn(kind, o)
+		if names == nil || len(names) > maxIndexedNames {
+			return append(dst, group), nil
+		}
+
+		for name := range names {
+			dst = append(dst, referenceValue(group, name))
+		}
+		return dst, nil
+	}
+}
+
+// indexRelated is the index function for related objects.
+func (r Relation) indexRelated(dst []string, o *wire.Object) ([]string, error) {
+	return append(dst, r.relatedValue(o)), nil
+}
+
+// candidateValues returns the values of indexPrimary under which the primary objects
+// of a related object are found, sorted. Other objects may have them too: see joins.
+func (r Relation) candidateValues(related *wire.Object) []string {
+	group := r.relatedValue(related)
+	if r != Referenced {
+		return []string{group}
+	}
+	return []string{group, referenceValue(group, related.Key().Name)}
+}
+
+// referenceValue returns the index value for a name in a namespace.
+func referenceValue(namespace, name string) string {
+	return namespace + "/" + name[:min(len(name), maxIndexedBytes)]
 }

@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
@@ -42,6 +44,18 @@ type Barrier struct {
 // ErrKindGone says that a list of the barrier has found an optional kind to be
 // missing before the informer has noticed.
 var ErrKindGone = errors.New("the optional type has just been removed")
+
+// Group selects the objects that a run gets together.
+type Group struct {
+	// Value is what the groupOf of NewReader returns for them.
+	Value string
+
+	// Names limits the group to the objects of these names, unless it is nil.
+	Names sets.Set[string]
+}
+
+// HasName reports whether Names allows a name.
+func (g Group) HasName(name string) bool { return g.Names == nil || g.Names.Has(name) }
 
 // Reader reads the objects of one source. It is safe for concurrent use.
 type Reader struct {
@@ -70,7 +84,7 @@ func (r *Reader) Object(
 ) (*wire.Object, error) {
 	k := cached.Key()
 	fromCache := func() []*wire.Object { return []*wire.Object{cached} }
-	objects, err := r.Group(ctx, b, k, r.groupOf(cached), fromCache)
+	objects, err := r.Group(ctx, b, k, Group{Value: r.groupOf(cached)}, fromCache)
 	return sameObject(objects[k], cached), err
 }
 
@@ -83,7 +97,7 @@ func (r *Reader) FetchUnselected(ctx context.Context, known *wire.Object) (*wire
 	o.FieldSelector = ""
 
 	objects := map[watch.Key]*wire.Object{}
-	err := r.fetch(ctx, listwatch.Narrow(o, k, ""), r.groupOf(known), objects)
+	err := r.fetch(ctx, listwatch.Narrow(o, k, ""), Group{Value: r.groupOf(known)}, objects)
 	return sameObject(objects[k], known), err
 }
 
@@ -136,15 +150,14 @@ const maxFetchesByName = 4
 // A cached object is used if a snapshot
 // confirms it, and all others are fetched from the server.
 //
-// A group is the objects that a run gets together: see NewReader. target
-// must cover the group. cached returns the group's objects in the cache. It is
-// called after the snapshot has arrived, when the cache has had time to catch
-// up.
+// target must cover the group. cached returns the group's objects in the cache.
+// It is called after the snapshot has arrived, when the cache has had time to
+// catch up.
 func (r *Reader) Group(
 	ctx context.Context,
 	b Barrier,
 	target watch.Key,
-	group string,
+	group Group,
 	cached func() []*wire.Object,
 ) (map[watch.Key]*wire.Object, error) {
 	objects := map[watch.Key]*wire.Object{}
@@ -165,7 +178,7 @@ func (r *Reader) Group(
 	// Every listed object starts as unconfirmed, with its listed version. It
 	// stays so if the cache lacks it.
 	unconfirmed := map[watch.Key]string{}
-	for _, listed := range snap.groups[group] {
+	for _, listed := range snap.listed(group) {
 		if r.IsInTarget(target, listed.key.Namespace) {
 			unconfirmed[listed.key] = listed.version
 		}
@@ -213,11 +226,11 @@ func (r *Reader) servesStale(namespace string) bool {
 func (r *Reader) fetch(
 	ctx context.Context,
 	o listwatch.Options,
-	group string,
+	group Group,
 	objects map[watch.Key]*wire.Object,
 ) error {
 	_, err := r.list(ctx, o, func(object *wire.Object) {
-		if r.groupOf(object) == group {
+		if r.groupOf(object) == group.Value && group.HasName(object.Key().Name) {
 			// The object is only valid during this call.
 			object = object.Clone()
 			objects[object.Key()] = object
@@ -296,6 +309,9 @@ func (r *Reader) fillSnapshot(ctx context.Context, snap *snapshot, target watch.
 			version: strings.Clone(object.ResourceVersion()),
 		})
 	})
+	for _, group := range snap.groups {
+		slices.SortFunc(group, func(a, b objectVersion) int { return compareName(a, b.key.Name) })
+	}
 	snap.version = wire.ParseVersion(version).Number()
 	snap.err = err
 }

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -30,13 +31,31 @@ type snapshot struct {
 
 	err     error                      // of the list; if it is set, groups is incomplete
 	version uint64                     // of the list; 0 if that is no integer
-	groups  map[string][]objectVersion // by Reader.groupOf
+	groups  map[string][]objectVersion // by Reader.groupOf, each sorted by name
 }
 
 // objectVersion is what a snapshot keeps of one object.
 type objectVersion struct {
 	key     watch.Key
 	version string
+}
+
+func compareName(o objectVersion, name string) int { return strings.Compare(o.key.Name, name) }
+
+// listed returns the objects of a group. The caller must not modify the result.
+func (snap *snapshot) listed(group Group) (found []objectVersion) {
+	all := snap.groups[group.Value]
+	if group.Names == nil {
+		return all
+	}
+
+	for name := range group.Names {
+		at, _ := slices.BinarySearchFunc(all, name, compareName)
+		for ; at < len(all) && all[at].key.Name == name; at++ {
+			found = append(found, all[at])
+		}
+	}
+	return found
 }
 
 // confirms reports whether an object is as new as the snapshot. listedVersion
