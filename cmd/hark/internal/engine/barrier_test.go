@@ -102,7 +102,7 @@ func modelOfWrites(t *testing.T, seed uint64) {
 	}
 
 	// With many objects, most lists of the barrier cover only a part of the
-	// source.
+	// source, and checkpoints replace some.
 	hasManyObjects := seed%3 == 0
 	if hasManyObjects {
 		s.Relations = s.Relations[1:]
@@ -120,12 +120,7 @@ func modelOfWrites(t *testing.T, seed uint64) {
 		f.do(f.server.Create(t.Context(), selectedMap(name)))
 	}
 	if hasManyObjects {
-		other := &corev1.Secret{ObjectMeta: selectedMap("").ObjectMeta}
-		other.Namespace = "kube-system"
-		for i := range 2 * snapshot.ObjectsPerList {
-			other.Name = fmt.Sprint("other", i)
-			f.do(f.server.Create(t.Context(), other.DeepCopy()))
-		}
+		f.preloadSecrets("kube-system", snapshot.MinCheckpointObjects)
 	}
 
 	for _, resource := range []string{"configmaps", "secrets"} {
@@ -255,6 +250,15 @@ func (w *writer) writeObject(ctx context.Context, r *hook.Request) {
 	w.own[m.Name] = m.ResourceVersion
 }
 
+// preloadSecrets stores selected Secrets without an owner.
+func (f selecting) preloadSecrets(namespace string, count int) {
+	for i := range count {
+		other := &corev1.Secret{ObjectMeta: selectedMap(fmt.Sprint("other", i)).ObjectMeta}
+		other.Namespace = namespace
+		f.do(f.server.Preload(other))
+	}
+}
+
 // countLists returns a function that counts the lists from now on. No request is changed.
 func (f selecting) countLists() func() int {
 	before := f.server.FaultsMet()
@@ -287,6 +291,96 @@ func TestBarrier_costsNothingForFirstRunsAndLittleForABacklog(t *testing.T) {
 		f.expectRuns(2 * objects)
 		if n := lists(); n != 6 {
 			t.Errorf("%d lists for the second runs; want 4 by name, and a whole one of each kind", n)
+		}
+	})
+}
+
+// beginOwning starts an engine for the ConfigMap a, in a namespace with many Secrets.
+// It returns after the second run, from which on the Secrets have checkpoints.
+func beginOwning(t *testing.T) (f selecting, touch func()) {
+	f, follow := newRelating(t, settings{Relations: []Relation{Owned}})
+	f.preloadSecrets("default", snapshot.MinCheckpointObjects)
+	f.do(f.server.Create(t.Context(), selectedMap("a")))
+	follow()
+	time.Sleep(time.Second)
+
+	touch = func() {
+		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"after": m.ResourceVersion} })
+	}
+	touch()
+	return f, touch
+}
+
+func TestBarrier_listsNoNamespaceOnceTheWatchHasPassedThePreviousRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := beginOwning(t)
+		request := f.expectRuns(2)[1]
+		before := len(f.server.Requests())
+
+		for i := range 3 {
+			f.do(f.server.Create(t.Context(), childOf(request, fmt.Sprint("child", i))))
+			time.Sleep(time.Second)
+		}
+
+		if got := f.expectRuns(5)[4].Related["owned"]; len(got) != 3 {
+			t.Errorf("the last run gets %d Secrets; want 3", len(got))
+		}
+		for _, r := range f.server.Requests()[before:] {
+			if r.Verb == "list" && r.Resource == "secrets" && r.Query.Get("fieldSelector") == "" {
+				t.Errorf("the namespace was listed: %+v", r)
+			}
+		}
+	})
+}
+
+func TestBarrier_doesNotTrustACheckpointThatTheWatchOrTheRunIsBeyond(t *testing.T) {
+	for name, listDelay := range map[string]time.Duration{"not reached": 0, "of an earlier run": 3 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, touch := beginOwning(t)
+				f.do(f.server.Create(t.Context(), childOf(f.expectRuns(2)[1], "seen")))
+				time.Sleep(time.Second)
+
+				f.server.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Hour})
+				f.does(func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+					f.does(nil)
+					f.server.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Delay: listDelay})
+					return hook.Result{}, f.server.Create(ctx, childOf(r, "late"))
+				})
+				touch()
+				touch()
+				time.Sleep(20 * time.Second)
+
+				if got := f.expectRuns(5)[4].Related["owned"]; len(got) != 2 {
+					t.Errorf("the last run gets %d Secrets; want 2", len(got))
+				}
+			})
+		})
+	}
+}
+
+func TestReferenced_followsNamesOfAnyLengthAndNumber(t *testing.T) {
+	long := strings.Repeat("n", maxIndexedBytes)
+	synctest.Test(t, func(t *testing.T) {
+		f, follow := newRelating(t, settings{Relations: []Relation{Referenced}})
+		few, many, other := selectedMap("few"), selectedMap("many"), selectedMap("other")
+		few.Data = map[string]string{"secret": long + "1"}
+		other.Data = map[string]string{"secret": long + "2"}
+		many.Data = maps.Clone(few.Data)
+		for i := range maxIndexedNames {
+			many.Data[strconv.Itoa(i)] = strconv.Itoa(i)
+		}
+		f.do(f.server.Preload(few, many, other))
+		f.preloadSecrets("default", 3)
+		follow()
+		time.Sleep(time.Second)
+
+		f.do(f.server.Create(t.Context(), &corev1.Secret{ObjectMeta: selectedMap(long + "1").ObjectMeta}))
+		time.Sleep(time.Second)
+		for _, r := range f.expectRuns(5)[3:] {
+			if r.Key.Name == "other" || len(r.Related["referenced"]) != 1 {
+				t.Errorf("%s runs with %d Secrets", r.Key.Name, len(r.Related["referenced"]))
+			}
 		}
 	})
 }

@@ -47,6 +47,7 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 
 	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
 	e.requireNamespaces(s.informer)
+	e.watches.Go(func() { s.reader.TakeCheckpoints(e.informersCtx) })
 
 	e.sourcesMu.Lock()
 	defer e.sourcesMu.Unlock()

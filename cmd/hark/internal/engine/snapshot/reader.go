@@ -64,7 +64,8 @@ type Reader struct {
 	groupOf    func(*wire.Object) string
 	isOptional bool
 
-	snapshots snapshots
+	snapshots   snapshots
+	checkpoints checkpoints
 }
 
 // NewReader returns a Reader for an informer and its selection. groupOf returns the
@@ -73,7 +74,13 @@ type Reader struct {
 func NewReader(
 	selection *listwatch.Source, i *informer.Informer, groupOf func(*wire.Object) string, isOptional bool,
 ) *Reader {
-	return &Reader{selection: selection, informer: i, groupOf: groupOf, isOptional: isOptional}
+	return &Reader{
+		selection:   selection,
+		informer:    i,
+		groupOf:     groupOf,
+		isOptional:  isOptional,
+		checkpoints: checkpoints{isDue: make(chan struct{}, 1)},
+	}
 }
 
 // Object returns the state of a primary object that a run may use, which
@@ -147,8 +154,8 @@ const maxFetchesByName = 4
 
 // Group returns the objects of a group, at least as new as the barrier
 // demands, unless the cache is stale and the user allows that.
-// A cached object is used if a snapshot
-// confirms it, and all others are fetched from the server.
+// A cached object is used if a checkpoint or a snapshot confirms it, and all
+// others are fetched from the server.
 //
 // target must cover the group. cached returns the group's objects in the cache.
 // It is called after the snapshot has arrived, when the cache has had time to
@@ -163,7 +170,7 @@ func (r *Reader) Group(
 	objects := map[watch.Key]*wire.Object{}
 
 	// Before the first run of a key, there are no writes to wait for.
-	if b.Previous == 0 || r.servesStale(target.Namespace) {
+	if b.Previous == 0 || r.servesStale(target.Namespace) || r.useCheckpoint(b, target) {
 		for _, o := range cached() {
 			objects[o.Key()] = o
 		}
