@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -22,6 +23,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -177,7 +179,9 @@ func (w *writer) check(r *hook.Request) {
 
 	for relation, objects := range r.Related {
 		got := map[string]string{}
-		for _, o := range objects {
+		for _, encoded := range objects {
+			var o map[string]any
+			must.Get(0, json.Unmarshal(encoded, &o))
 			if child := metadataOf(o); strings.HasPrefix(child.GetName(), name+"-") {
 				got[child.GetName()] = child.GetResourceVersion()
 			}

@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -161,9 +162,11 @@ func requestKey(kind *kube.Kind, k watch.Key) hook.Key {
 // request. It fails if an object cannot be decoded, because the program would
 // take an omitted object for one that does not exist.
 func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) error {
-	request.Related = map[string][]map[string]any{}
-	request.Optional = map[string]map[string][]map[string]any{}
+	request.Related = map[string][]json.RawMessage{}
+	request.Optional = map[string]map[string][]json.RawMessage{}
 
+	previous := e.lastRelated.Load()
+	encoded := encodedObjects{}
 	for _, g := range groups {
 		// A required kind goes into Related[relation], and an optional one into
 		// Optional[relation][kind].
@@ -171,7 +174,7 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 		name := string(g.relation)
 		if g.optional != "" {
 			if request.Optional[name] == nil {
-				request.Optional[name] = map[string][]map[string]any{}
+				request.Optional[name] = map[string][]json.RawMessage{}
 			}
 			lists = request.Optional[name]
 			name = g.optional
@@ -188,18 +191,40 @@ func (e *Engine) addRelatedTo(request *hook.Request, groups []relatedGroup) erro
 		}
 
 		if !exists {
-			list = []map[string]any{}
+			list = []json.RawMessage{}
 		}
 		for _, o := range g.objects {
-			object, err := e.decode(g.kind, o)
+			object, err := e.encodeRelated(g.kind, o, previous)
 			if err != nil {
 				return fmt.Errorf("related %s %s: %w", g.kind, o.Key(), err)
 			}
+			encoded[o] = object
 			list = append(list, object)
 		}
 		lists[name] = list
 	}
+
+	e.lastRelated.Store(&encoded)
 	return nil
+}
+
+// encodedObjects holds the related objects of one request as the program gets them.
+// The next request often has the same, for example with the relation All.
+type encodedObjects map[*wire.Object]json.RawMessage
+
+// encodeRelated returns a related object as the program gets it. previous may be nil.
+func (e *Engine) encodeRelated(
+	kind kube.Kind, o *wire.Object, previous *encodedObjects,
+) (json.RawMessage, error) {
+	if previous != nil && (*previous)[o] != nil {
+		return (*previous)[o], nil
+	}
+
+	object, err := e.decode(kind, o)
+	if err != nil {
+		return nil, err
+	}
+	return hook.Encode(object)
 }
 
 // decode returns an object as the program gets it, or nil if o is nil.

@@ -1,6 +1,8 @@
 package hook
 
 import (
+	"bytes"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -53,12 +55,26 @@ func (r *Request) newRedactor() redactor {
 	versions := r.secretVersions()
 	for _, objects := range related {
 		for _, o := range objects {
-			if o["apiVersion"] == "v1" && o["kind"] == "Secret" {
-				versions = append(versions, o)
+			if secret := decodeSecret(o); secret != nil {
+				versions = append(versions, secret)
 			}
 		}
 	}
 	return redact.TextFunc(versions...)
+}
+
+// decodeSecret returns a related object if it is a Secret, and otherwise nil.
+func decodeSecret(encoded json.RawMessage) (object map[string]any) {
+	// Searching is far quicker than decoding.
+	if !bytes.Contains(encoded, []byte(`"Secret"`)) {
+		return nil
+	}
+
+	_ = json.Unmarshal(encoded, &object) // it comes from Encode
+	if object["apiVersion"] != "v1" || object["kind"] != "Secret" {
+		return nil
+	}
+	return object
 }
 
 // secretVersions returns the known states of the request's object if it is a

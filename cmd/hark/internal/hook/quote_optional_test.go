@@ -2,8 +2,11 @@ package hook
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 func TestRedactor_hidesTheSecretsOfOptionalRelations(t *testing.T) {
@@ -12,7 +15,7 @@ func TestRedactor_hidesTheSecretsOfOptionalRelations(t *testing.T) {
 		"apiVersion": "v1", "kind": "Secret",
 		"data": map[string]any{"password": base64.StdEncoding.EncodeToString([]byte(password))},
 	}
-	r := &Request{Optional: map[string]map[string][]map[string]any{"owned": {"secrets": {secret}}}}
+	r := &Request{Optional: map[string]map[string][]json.RawMessage{"owned": {"secrets": {must.Get(Encode(secret))}}}}
 
 	if text := r.newRedactor()("cannot log in with " + password); strings.Contains(text, password) {
 		t.Errorf("the password is not hidden in %q", text)

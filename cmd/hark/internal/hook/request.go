@@ -96,11 +96,12 @@ type Request struct {
 	Last map[string]any `json:"last"`
 
 	// Related holds the objects of each relation of --related. No list is null.
-	Related map[string][]map[string]any `json:"related,omitempty"`
+	// They come from Encode, and requests may share them.
+	Related map[string][]json.RawMessage `json:"related,omitempty"`
 
 	// Optional holds the objects of --related-optional, by relation and type. A
 	// list is null while the server lacks its type.
-	Optional map[string]map[string][]map[string]any `json:"optional,omitempty"`
+	Optional map[string]map[string][]json.RawMessage `json:"optional,omitempty"`
 
 	// Causes holds the changes that the program has not yet handled, the oldest
 	// first. A retry gets those of the failed run again. If there are many
@@ -122,11 +123,14 @@ type Request struct {
 }
 
 // jsonLine returns the request as one line of JSON.
-func (r *Request) jsonLine() ([]byte, error) {
+func (r *Request) jsonLine() ([]byte, error) { return Encode(r) }
+
+// Encode returns a value as a program gets it: as one line of JSON.
+func Encode(value any) ([]byte, error) {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(r)
+	err := encoder.Encode(value)
 	return b.Bytes(), err
 }
 

@@ -20,7 +20,10 @@ func init() { roles["optional"] = printOptional }
 
 // printOptional prints the optional lists as JSON, with only the names of their objects.
 func printOptional() {
-	var r hook.Request
+	var r struct {
+		hook.Request
+		Optional map[string]map[string][]map[string]any `json:"optional"`
+	}
 	if json.NewDecoder(os.Stdin).Decode(&r) != nil {
 		os.Exit(9)
 	}

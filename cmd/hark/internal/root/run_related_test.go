@@ -22,7 +22,10 @@ func init() { roles["related"] = printRelated }
 // one of them is named "leak", it prints that object's data and fails.
 func printRelated() {
 	for in := json.NewDecoder(os.Stdin); ; {
-		var r hook.Request
+		var r struct {
+			hook.Request
+			Related map[string][]map[string]any `json:"related"`
+		}
 		if in.Decode(&r) != nil {
 			return
 		}
