@@ -121,9 +121,12 @@ func TestOptional_isNotMissingBecauseAProxySaysSo(t *testing.T) {
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]().Optional()}
 		c := hark.New(w.Manager(), o)
 		rig.Start(t, c)
-		rig.Settle(5 * time.Minute)
 
-		wantNotSynced(t, rig.ErrorOf(hark.List[corev1.Secret](t.Context(), c.Cache())))
+		// The first read comes before the cache is stale, which refuses it anyway.
+		for _, wait := range []time.Duration{10 * time.Second, 5 * time.Minute} {
+			rig.Settle(wait)
+			wantNotSynced(t, rig.ErrorOf(hark.List[corev1.Secret](t.Context(), c.Cache())))
+		}
 	})
 }
 
