@@ -503,9 +503,9 @@ func inputAs[T any](c cache, k hark.Key) ([]state, error) {
 }
 
 // isNotFound reports whether the cache says that a parent does not exist.
-func (c cache) isNotFound(parent id) bool {
+func (c cache) isNotFound(parent id) (bool, error) {
 	_, err := get[corev1.ConfigMap](c, keyOf(parent))
-	return apierrors.IsNotFound(err)
+	return apierrors.IsNotFound(err), err
 }
 
 func (c cache) listIn(kind, namespace string) ([]state, error) {

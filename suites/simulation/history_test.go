@@ -135,7 +135,8 @@ type reconcile struct {
 	outcome    string
 	ended      time.Duration // 0 while it runs
 
-	readNothing bool // its reads have failed
+	readNothing    bool // its reads have failed
+	ignoredRefusal bool // of a read in another namespace
 
 	script     *script       // nil unless a probe says what it does
 	hang       time.Duration // after the end of its context
@@ -149,7 +150,10 @@ func (r *reconcile) handled() bool {
 
 // reportedOutcome returns the outcome that the status and the metrics should count.
 func (r *reconcile) reportedOutcome() string {
+	returnedNil := r.outcome == succeeded || r.outcome == cutShort && r.presence == absent
 	switch {
+	case returnedNil && r.ignoredRefusal && r.presence != present:
+		return waiting
 	case r.outcome != cutShort:
 		return r.outcome
 	case r.presence == cleanup:

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -397,18 +398,19 @@ func (h *history) checkInScope(r *reconcile) {
 
 // readOtherNamespaces reads the parents of any namespace during a reconcile.
 // Such a read may fail, but must not report a living object as gone.
-func (r *replica) readOtherNamespaces(c cache) {
+func (r *replica) readOtherNamespaces(c cache, call *reconcile) {
 	var i id
 	r.locked(func() {
 		i = id{parents, pick(r.random, namespaces...), fmt.Sprint("n", r.random.IntN(r.Names))}
 	})
 
-	isGone := c.isNotFound(i)
+	isGone, getErr := c.isNotFound(i)
 	some, someErr := c.listIn(parents, i.namespace)
 	all, allErr := c.list(parents)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	call.ignoredRefusal = isNotSynced(errors.Join(getErr, someErr, allErr))
 	if r.dead || !r.isSelectedSince(i, r.started) {
 		return
 	}
