@@ -66,6 +66,12 @@ func (p *probe) expectFinish(s *script, kind string, meanwhile func()) {
 	if refusesLists {
 		refusal := harktest.Fault{Verb: "list", Resource: kind, Code: http.StatusTooManyRequests}
 		lifts = append(lifts, p.server.Inject(refusal))
+	}
+
+	// A view of the metadata shows the response to this patch. A list then waits for
+	// the watch to reach it, and no request can end that wait.
+	needsWatch := refusesLists || p.Views && s.write == metadataPatch
+	if needsWatch {
 		limit += waitLimit
 	}
 
@@ -87,7 +93,7 @@ func (p *probe) expectFinish(s *script, kind string, meanwhile func()) {
 		switch {
 		case !hasFinished:
 			p.violations.add("wait renews itself", "no success in %v: %v", limit, s.calls)
-		case s.hasWarned && !refusesLists:
+		case s.hasWarned && !needsWatch:
 			p.violations.add("write given up needlessly", "%v", s.calls)
 		}
 	})
