@@ -1,6 +1,9 @@
 package main
 
 import (
+	"iter"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,7 +23,10 @@ func TestBugs_applyToExactlyOnePlace(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, table := range []map[string]string{beyondSimulation, oracleRules, outageCells} {
+	tables := []iter.Seq[string]{
+		maps.Keys(beyondSimulation), maps.Keys(oracleRules), maps.Keys(outageCells), slices.Values(unlikeStock),
+	}
+	for _, table := range tables {
 		for name := range table {
 			if !names[name] {
 				t.Errorf("a table in bugs.go has %s, which is no bug", name)

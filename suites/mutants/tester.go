@@ -76,6 +76,15 @@ func (b bug) suites() []suite {
 		}}
 	}
 
+	if slices.Contains(unlikeStock, b.name) {
+		return []suite{{
+			dir:        "controllerruntime/harkctrl/internal/scripted",
+			tests:      "^TestCache_equalsStockInRandomHistories$",
+			simulation: true,
+			seeds:      firstSeeds,
+		}}
+	}
+
 	if cell, isForOutages := outageCells[b.name]; isForOutages {
 		return []suite{{dir: "controllerruntime/internal/outage", tests: "^TestOutages$/" + cell}}
 	}

@@ -65,6 +65,17 @@ var (
 	stripping       = cache.Options{DefaultTransform: cache.TransformStripManagedFields()}
 	noAnnotations   = transforming(func(o client.Object) { o.SetAnnotations(map[string]string{}) })
 	emptyFinalizers = transforming(func(o client.Object) { o.SetFinalizers([]string{}) })
+
+	// A time with a monotonic clock has no flat form.
+	stayingDecoded = transforming(func(o client.Object) { o.SetCreationTimestamp(metav1.NewTime(processStart)) })
+)
+
+// controller-runtime varies syncPeriod by a tenth, and each list begins it anew. So
+// a step that waits for untilResync meets exactly one resync, provided that the last
+// list is at most 40 minutes old. The other steps of a history take less than that.
+const (
+	syncPeriod  = time.Hour
+	untilResync = 67 * time.Minute
 )
 
 func makeUndecodable(p *corev1.Pod) { p.Spec.Overhead["memory"] = resource.MustParse(undecodable) }
@@ -94,6 +105,18 @@ var steps = []struct {
 		w.expire()
 		w.locked(func() { w.forbidden = false })
 	}},
+	{"403 for longer than the resync period", func(w *world, _ string) {
+		w.locked(func() { w.forbidden = true })
+		w.expire()
+		time.Sleep(untilResync)
+		w.locked(func() { w.forbidden = false })
+	}},
+	{"resync, relist", func(w *world, _ string) {
+		time.Sleep(untilResync)
+		w.expire()
+	}},
+	{"unknown type of event", func(w *world, pod string) { w.send("REPLACED", w.put(pod)) }},
+	{"cut connection", func(w *world, _ string) { w.currentWatch().CloseWithError(io.ErrUnexpectedEOF) }},
 	{"end of the watch", func(w *world, _ string) { w.currentWatch().CloseWithError(io.EOF) }},
 	{"broken connection", func(w *world, _ string) { w.currentWatch().CloseWithError(errors.New("broken")) }},
 	{"half a frame", func(w *world, pod string) {
@@ -161,6 +184,18 @@ var steps = []struct {
 		w.list(client.MatchingLabels{"size": "1"}, client.MatchingFields{"color": "1"},
 			client.InNamespace("n"), client.UnsafeDisableDeepCopy)
 	}},
+	{"Lists with a limit", func(w *world, _ string) {
+		// Together they must reach every pod, whatever the order of each.
+		reached := map[string]bool{}
+		for range 200 {
+			_, list := w.empty()
+			utilruntime.Must(w.cache.List(w.t.Context(), list, client.InNamespace("n"), client.Limit(1)))
+			for _, item := range must.Get(meta.ExtractList(list)) {
+				reached[item.(client.Object).GetName()] = true
+			}
+		}
+		w.see(reached)
+	}},
 	{"List with odd options", func(w *world, _ string) {
 		w.list(client.MatchingFieldsSelector{Selector: fields.Everything()})
 		w.list(client.MatchingFieldsSelector{Selector: fields.OneTermNotEqualSelector("color", "1")})
@@ -204,9 +239,7 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 			w.see(a == w.stored("a"))
 		}},
 		"write to the store": {play: func(w *world) { w.see(w.informer.GetStore().Update(w.get("a"))) }},
-		"resync": {cache.Options{SyncPeriod: new(time.Hour)}, func(*world) {
-			time.Sleep(70 * time.Minute)
-		}},
+		"resync":             {cache.Options{SyncPeriod: new(syncPeriod)}, func(*world) { time.Sleep(untilResync) }},
 		"timeout": {cache.Options{HTTPClient: &http.Client{Timeout: 10 * time.Minute}}, func(w *world) {
 			w.send("MODIFIED", w.put("a"))
 			time.Sleep(10 * time.Minute)
@@ -264,7 +297,7 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 	}
 
 	for _, step := range steps {
-		histories[step.name] = history{play: func(w *world) {
+		histories[step.name] = history{cache.Options{SyncPeriod: new(syncPeriod)}, func(w *world) {
 			w.freeDecoded()
 			step.play(w, "a")
 			w.settle()
@@ -283,10 +316,12 @@ func TestCache_equalsStockInHardHistories(t *testing.T) {
 var seeds = flag.Int("seeds", 432, "random histories to compare with the stock cache")
 
 func TestCache_equalsStockInRandomHistories(t *testing.T) {
-	options := []cache.Options{{}, {}, {}, stripping, noAnnotations, emptyFinalizers}
+	options := []cache.Options{{}, {}, stayingDecoded, stripping, noAnnotations, emptyFinalizers}
 	for seed := range randtest.Scaled(*seeds) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			compareWithStock(t, modes[seed%len(modes)], options[seed/len(modes)%len(options)], func(w *world) {
+			o := options[seed/len(modes)%len(options)]
+			o.SyncPeriod = new(syncPeriod)
+			compareWithStock(t, modes[seed%len(modes)], o, func(w *world) {
 				random := rand.New(rand.NewPCG(uint64(seed), 0))
 				for range 8 {
 					steps[random.IntN(len(steps))].play(w, string(rune('a'+random.IntN(4))))
@@ -410,10 +445,7 @@ func TestCache_logsOnceWhyAKindStaysDecoded(t *testing.T) {
 	expect("default", "", cache.Options{}, changeAndRelist)
 	expect("own informer", "NewInformer",
 		cache.Options{NewInformer: toolscache.NewSharedIndexInformer}, changeAndRelist)
-	expect("transform", "cannot be copied", transforming(func(o client.Object) {
-		// A time with a monotonic clock has no flat form.
-		o.SetCreationTimestamp(metav1.NewTime(processStart))
-	}), changeAndRelist)
+	expect("transform", "cannot be copied", stayingDecoded, changeAndRelist)
 }
 
 func TestCache_readsWithAndWithoutACopyAtOnce(t *testing.T) {

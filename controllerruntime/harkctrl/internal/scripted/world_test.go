@@ -203,9 +203,9 @@ func run(t *testing.T, newCache cache.NewCacheFunc, m mode, o cache.Options, his
 			o.Scheme = customScheme
 		}
 		o.DefaultWatchErrorHandler = func(_ context.Context, r *toolscache.Reflector, err error) {
-			w.locked(func() {
-				w.failures[fmt.Sprint("error of ", r.TypeDescription(), apierrors.ReasonForError(err))] = true
-			})
+			failure := fmt.Sprintf("error of %s at version %q: %s",
+				r.TypeDescription(), r.LastSyncResourceVersion(), apierrors.ReasonForError(err))
+			w.locked(func() { w.failures[failure] = true })
 		}
 		if o.HTTPClient != nil {
 			o.HTTPClient = &http.Client{Transport: w, Timeout: o.HTTPClient.Timeout}
