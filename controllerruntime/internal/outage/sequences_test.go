@@ -39,9 +39,7 @@ const scriptsPerGroup uint64 = 100
 func TestSequences(t *testing.T) {
 	for _, g := range []group{
 		{name: "any", faults: allFaults},
-		// Here client-go sends only its first list. Hark lists again if a long outage
-		// happens to end between a watch and its check, and the next watch is rejected.
-		{name: "busy", faults: lostConnections, aftermath: rejections, extraLists: 75},
+		{name: "busy", faults: lostConnections, aftermath: rejections},
 		{name: "restore", faults: allFaults, hasRestore: true},
 		{name: "unwrapped", faults: allFaults, shape: shape{isUnwrapped: true}},
 		{name: "handwritten", faults: allFaults, shape: shape{isHandwritten: true}, margin: 0.05},
@@ -63,8 +61,6 @@ type group struct {
 	// margin is the share by which Hark's cache may be wrong for longer. It is for
 	// a shape that backs off as client-go does, so that chance could decide.
 	margin float64
-	// extraLists is how many more lists Hark may request than client-go.
-	extraLists int
 }
 
 func (g group) compare(t *testing.T) {
@@ -98,7 +94,7 @@ func (g group) compare(t *testing.T) {
 	if hark.wrong.Seconds() > (1+g.margin)*peer.wrong.Seconds() {
 		t.Error("Hark's cache is wrong for longer")
 	}
-	if hark.lists > peer.lists+g.extraLists {
+	if hark.lists > peer.lists {
 		t.Error("Hark sends more lists")
 	}
 }
