@@ -79,6 +79,7 @@ var librariesForSpeed = map[string][]string{
 		"github.com/go-json-experiment/json", "github.com/go-json-experiment/json/jsontext",
 		"github.com/go-json-experiment/json/v1",
 	},
+	"internal/encoding/wire": {"github.com/klauspost/compress/s2"},
 }
 
 // plain are the packages that must not import Kubernetes' libraries, or the

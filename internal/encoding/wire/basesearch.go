@@ -187,7 +187,10 @@ func (s *baseSearch) commit() {
 		data = s.best
 	}
 	if o.text {
-		data, o.deflated = deflate(data)
+		s.patch, o.compressed = compress(s.patch, data)
+	}
+	if o.compressed {
+		data = s.patch
 	}
 	o.setData(data)
 }

@@ -112,7 +112,7 @@ func (o *Object) withoutValues() *Object {
 		labels:       o.labels,
 		base:         o.base,
 		patched:      o.patched,
-		deflated:     o.deflated,
+		compressed:   o.compressed,
 		mayBeBase:    o.mayBeBase,
 		usedByOthers: o.usedByOthers,
 		encoding:     o.encoding,

@@ -53,7 +53,15 @@ const (
 	// maxCompact is the size in bytes above which an object is stored whole. It
 	// is more than etcd accepts by default.
 	maxCompact = 4 << 20
+
+	// Text of at least longText bytes is tried as a patch of another object only if the
+	// distance of their sketches is at most maxTextDistance. That is the case if they
+	// have about two thirds of their content in common.
+	longText        = 8 << 10
+	maxTextDistance = 64
 )
+
+func (o *Object) isLongText() bool { return o.text && o.Size() >= longText }
 
 // Compact returns an object that is equal to o and is not borrowed from a
 // reader. It does not modify o. old is the stored version of the same object,
@@ -98,8 +106,9 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 
 	// The previous version and a sibling are the likeliest bases. They are
 	// tried first, because finding any other base takes a sketch, a hash of the
-	// object's content that is costly to compute.
-	hasLikelyBase := search.try(old) || search.try(sibling)
+	// object's content that is costly to compute. For long text a patch costs more
+	// still, and equal labels say little about the content.
+	hasLikelyBase := search.try(old) || (!o.isLongText() && search.try(sibling))
 	if !hasLikelyBase {
 		c.searchBySketch(&search)
 	}
@@ -138,6 +147,14 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 	root, rootDistance := c.roots.useNearest(&sketch, s.object)
 	template, templateDistance := c.templates.useNearest(&sketch, s.object)
 
+	// Unrelated texts share only some words, which compression finds as well.
+	if s.object.isLongText() && rootDistance > maxTextDistance {
+		root = nil
+	}
+	if s.object.isLongText() && templateDistance > maxTextDistance {
+		template = nil
+	}
+
 	// A template makes the chain longer, so it must be clearly nearer than the
 	// root.
 	prefersTemplate := templateDistance < rootDistance-rootDistance/4
@@ -170,8 +187,8 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		o.patched = false
 
 		// If no base fitted at all, a patch may still help, by removing
-		// repetitions within the object. Text is left to deflate, which saves
-		// more.
+		// repetitions within the object. Text is left to compress, which is
+		// faster.
 		if depth == 0 && !o.text {
 			s.tryWithoutBase()
 		}

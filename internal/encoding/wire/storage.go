@@ -14,7 +14,7 @@ import (
 //
 //	step                                  marked by   undone by
 //	make a patch against a base object    patched     expand
-//	compress text                         deflated    appendData
+//	compress text                         compressed  appendData
 //	split long data into blocks           blocks      appendStored
 
 // blockSize is the size of the blocks in which long data is stored. If the data
@@ -45,7 +45,7 @@ func (o *Object) AppendBytes(dst []byte) []byte {
 }
 
 // isWhole reports whether blocks and data hold the object's bytes as they are.
-func (o *Object) isWhole() bool { return !o.patched && !o.deflated }
+func (o *Object) isWhole() bool { return !o.patched && !o.compressed }
 
 // WithBytes calls read with the object's bytes. read must neither change nor
 // keep them.
@@ -143,10 +143,14 @@ func (o *Object) setData(data []byte) {
 
 // appendData appends the object's bytes or patch, uncompressed.
 func (o *Object) appendData(dst []byte) []byte {
-	if o.deflated {
-		return appendInflated(dst, o.appendStored(nil))
+	if !o.compressed {
+		return o.appendStored(dst)
 	}
-	return o.appendStored(dst)
+
+	s := scratchPool.Get().(*scratch)
+	defer s.release()
+	s.window = o.appendStored(s.window[:0])
+	return appendDecompressed(dst, s.window)
 }
 
 // appendStored appends the blocks and the data.

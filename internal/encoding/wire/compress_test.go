@@ -63,9 +63,30 @@ func TestCompactor_patchesCompressedText(t *testing.T) {
 
 		first := compact(m, old)
 		m.Name = "copy"
-		if second := compact(m, nil); second.StoredSize() > first.Size()/4 {
+		if second := compact(m, nil); second.StoredSize() > first.Size()/3 {
 			t.Errorf("a copy of %d bytes takes %d", first.Size(), second.StoredSize())
 		}
 		expectSame(t, old, first)
 	})
+}
+
+func TestCompactor_patchesLongTextOnlyAgainstSimilarText(t *testing.T) {
+	c := new(Compactor)
+	compact := func(name, text string) *Object {
+		m := configMap(name)
+		m.Data = map[string]string{"text": text}
+		o := objectOf(t, Protobuf, encoded(t, Protobuf, m))
+		o.MarkText()
+		small := c.Compact(o, nil)
+		expectSame(t, small, o)
+		return small
+	}
+
+	first := compact("first", settings(1, 5000))
+	if unrelated := compact("unrelated", settings(2, 5000)); unrelated.patched {
+		t.Error("unrelated text was stored as a patch")
+	}
+	if edited := compact("edited", "debug: true\n"+settings(1, 5000)); edited.base != first {
+		t.Errorf("an edited copy takes %d bytes, and has the base %v", edited.StoredSize(), edited.base)
+	}
 }
