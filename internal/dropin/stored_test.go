@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
@@ -98,6 +100,28 @@ func TestInformer_keepsProtobufOnlyIfItYieldsTheTransformedObject(t *testing.T) 
 	}
 }
 
+func TestInformer_transformsUnchangedProtobufInARelist(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		w.Connect(withContentType(w.Config, wire.ContentTypeProtobuf))
+		w.Build("", nil)
+
+		// The first result equals the bytes, so the store keeps those.
+		var isRelist atomic.Bool
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
+			if isRelist.Load() {
+				obj.(*corev1.ConfigMap).Data = map[string]string{"from": "relist"}
+			}
+			return obj, nil
+		}))
+		w.Put("a=1")
+		w.Start()
+
+		isRelist.Store(true)
+		missEvents(w, func() { w.Put("b=1") })
+		contract.Expect(w, "map[from:relist]", must.Get(w.Lister.ConfigMaps("default").Get("a")).Data)
+	})
+}
+
 func TestInformer_hasOnePointerForAVersionInTwoEncodings(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
 		w := newProtobufWorld(t, contract.WithOwnWrites[0])
@@ -112,6 +136,58 @@ func TestInformer_hasOnePointerForAVersionInTwoEncodings(t *testing.T) {
 		if watched := must.Get(w.Lister.ConfigMaps("default").Get("a")); watched != written {
 			t.Errorf("the event has replaced the pointer:\n%#v\n%#v", written, watched)
 		}
+	})
+}
+
+func TestInformer_indexesAListedObjectWhileItIsDecoded(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		w.Connect(withContentType(w.Config, wire.ContentTypeProtobuf))
+		w.Build("", nil)
+
+		// The index function must get the value that has arrived, or it was decoded twice.
+		transformed := map[any]bool{}
+		var last any
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
+			transformed[obj] = true
+			last = obj
+			return obj, nil
+		}))
+		indexed := 0
+		rig.Must(w, w.Informer.AddIndexers(cache.Indexers{"count": func(obj any) ([]string, error) {
+			if w.IsHark && obj != last {
+				w.Error("an object was indexed after a later one had arrived")
+			}
+			indexed++
+			return nil, nil
+		}}))
+
+		w.Put("a=1", "b=1", "c=1")
+		w.Start()
+		contract.Expect(w, "3 true", len(transformed), indexed >= 3)
+	})
+}
+
+func TestInformer_fillsAnIndexThatIsAddedDuringAList(t *testing.T) {
+	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		// client-go would hold a mutex during the sleep, which stops the virtual clock.
+		if !w.IsHark {
+			return
+		}
+		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
+			time.Sleep(time.Second)
+			return obj, nil
+		}))
+		w.Put("a=1", "b=1", "c=1")
+		w.Start()
+
+		time.Sleep(1500 * time.Millisecond)
+		same := func(any) ([]string, error) { return []string{"same"}, nil }
+		rig.Must(w, w.Informer.AddIndexers(cache.Indexers{"late": same}))
+		rig.Settle(time.Minute)
+
+		late := must.Get(w.Store.IndexKeys("late", "same"))
+		early := must.Get(w.Store.IndexKeys(cache.NamespaceIndex, "default"))
+		contract.Expect(w, "3 3", len(late), len(early))
 	})
 }
 

@@ -233,6 +233,7 @@ func (w *Writer) AddIndex(name string, indexFunc IndexFunc) error {
 	s.overlay.reindex()
 	s.indexes = append(s.indexes, x)
 	w.scratch = append(w.scratch, nil)
+	w.indexGeneration++
 	s.countIndexFailures(failures)
 	return nil
 }
@@ -261,6 +262,7 @@ func (w *Writer) RemoveIndex(name string) {
 	s.overlay.reindex()
 	s.indexes = slices.Delete(s.indexes, position, position+1)
 	w.scratch = slices.Delete(w.scratch, position, position+1)
+	w.indexGeneration++
 }
 
 // memberSet holds what an index has under one value. Most values have few

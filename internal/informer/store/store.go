@@ -92,7 +92,7 @@ func New(o Options) (*Store, *Writer) {
 		s.indexes = append(s.indexes, s.newIndex(name, o.Indexes[name]))
 	}
 
-	w := &Writer{store: s, scratch: make([][]string, len(s.indexes))}
+	w := &Writer{store: s, scratch: make([][]string, len(s.indexes)), indexGeneration: 1}
 	return s, w
 }
 
