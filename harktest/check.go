@@ -63,6 +63,45 @@ type Alarm struct {
 // recovers from ends the test program. Do not call Check in a testing/synctest
 // bubble. Calls of Check run one at a time, because they take over the handlers
 // of k8s.io/apimachinery/pkg/util/runtime.
+//
+// # The faults
+//
+// The name of each subtest includes one of these faults. Each is listed with a
+// typical bug that it finds:
+//
+//   - crash-before, crash-after: The controller crashes just before or after a
+//     write, and restarts. A buggy one never makes the second of two writes.
+//   - refuse: A write or an uncached read fails with status 500. A buggy controller
+//     ignores the error, or takes it for "not found".
+//   - conflict: Another client annotates an object just before the controller writes
+//     it with a resourceVersion. A buggy one ignores the conflict, or overwrites the
+//     other change.
+//   - lose-response: The server applies a write, but the controller gets a timeout.
+//     A buggy retry creates a second child.
+//   - next-step-before: The user takes the next step just before a write, with or
+//     without a delayed watch. A buggy controller gives two objects the same address.
+//   - early-deletion: The user deletes an object during its first reconciles. A buggy
+//     controller creates an external resource before it adds its finalizer.
+//   - late-watch: The events of one kind arrive 3 seconds late. A buggy controller
+//     trusts its stale cache, and creates a second child.
+//   - broken-watch: A watch is down for 20 seconds, and the controller has to relist.
+//     A buggy handler ignores DeletedFinalStateUnknown.
+//   - down, down-for-two-steps: The controller does not run during one or two steps.
+//     Without a finalizer, it skips a cleanup.
+//   - foreground-deletion: The user deletes an owner with --cascade=foreground. A
+//     buggy controller recreates the children that are being deleted. A deletion that
+//     orphans the children, such as Server.Delete of a Job without a policy, is left
+//     as it is.
+//
+// # What is compared
+//
+// After each step, Check compares the objects with those of a run without a fault.
+// It ignores Events, Leases and the order of items in lists. Secrets are compared,
+// but reports hide their values.
+//
+// Generated names, UIDs, timestamps and random values differ in every run, so Check
+// compares only how they are used. For example, it notices whether a step changes a
+// generated password, and whether two copies of it still match.
 func Check(t *testing.T, s Scenario) Report {
 	t.Helper()
 	if err := s.validate(); err != nil {

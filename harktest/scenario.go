@@ -57,7 +57,20 @@ type Scenario struct {
 	// User is the name under which the controller has its permissions, such as
 	// "system:serviceaccount:ops:operator". By default it is the ServiceAccount or
 	// user whom the bindings of Setup allow most of the controller's requests, and
-	// permissions are not checked if they allow none.
+	// permissions are not checked if they allow none. Check then logs a note.
+	//
+	// Check follows the API server's rules. For example, a server-side apply that
+	// creates an object needs both patch and create. A controller that writes roles or
+	// bindings must hold what it grants, or have escalate or bind. There are three
+	// limits:
+	//
+	//   - The server has none of the default roles. Unless you load them, view, edit,
+	//     admin and cluster-admin allow everything, and the others allow nothing.
+	//   - A role or binding that a step creates, changes or deletes counts for the
+	//     whole run.
+	//   - Admission plugins are not simulated. With
+	//     OwnerReferencesPermissionEnforcement, a controller that sets
+	//     blockOwnerDeletion also needs update on the owner's subresource finalizers.
 	User string
 	// Settle is the virtual time from one step to the next, which must be enough
 	// for the controller to finish its work. 0 means 1 minute.
