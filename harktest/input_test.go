@@ -87,13 +87,26 @@ func TestLoad_refusesWhatItWouldMisread(t *testing.T) {
 		web + `"status":{"conditions":[{"type":"caf` + "\xe9\"}]}}":  "invalid UTF-8",
 
 		changed("Namespaced", "namespaced"):        `spec.scope: Unsupported value: "namespaced"`,
-		changed("scope:", "Scope:"):                `spec.scope: Unsupported value: ""`,
+		changed("scope:", "Scope:"):                `unknown field "spec.Scope"`,
 		changed("plural: gadgets", "plural: toys"): "metadata.name: Invalid value",
-		changed("storage: true", "Storage: true"):  "storage version",
+		changed("storage: true", "storage: false"): "storage version",
+
+		changed("served:", "subResources: {status: {}}, served:"): `unknown field "spec.versions[0].subResources"`,
 	} {
 		n, err := harktest.Start(t).Load(strings.NewReader(text))
 		if n != 0 || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load(%q) = %d, %v; want an error with %s", text, n, err, want)
 		}
+	}
+}
+
+func TestLoad_checksOnlyTheMetadataOfACustomResource(t *testing.T) {
+	const gadget = "---\n{apiVersion: example.com/v1, kind: Gadget, anything: 1, metadata: "
+	const rareFields = "  conversion: {strategy: None}\n  preserveUnknownFields: false\nstatus: {observedGeneration: 1}\n"
+
+	text := gadgetDefinition + rareFields + gadget + "{name: a}}\n" + gadget + "{name: b, Namespace: other}}\n"
+	n, err := harktest.Start(t).Load(strings.NewReader(text))
+	if n != 2 || err == nil || !strings.Contains(err.Error(), `unknown field "metadata.Namespace"`) {
+		t.Errorf("Load = %d, %v; want 2, and an error for the second Gadget", n, err)
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/yaml"
+
+	"github.com/gocampus/hark/harktest/internal/service"
 )
 
 // yamlBuffer is the number of bytes that are examined to distinguish JSON from
@@ -29,7 +31,7 @@ const yamlBuffer = 4096
 //
 // Like kubectl, Load reads UTF-8, and UTF-16 with a byte order mark. It refuses
 // an object with a field that the Go type of its kind lacks, because the field
-// would be lost. It does not check a custom resource against its schema.
+// would be lost. Of a custom resource it checks only the metadata, not the schema.
 func (s *Server) Load(in io.Reader) (int, error) {
 	// The documents before a syntax error are still stored. Each is copied,
 	// because loadDocument modifies it, and under Check the cache shares it with
@@ -137,19 +139,28 @@ func (s *Server) loadDocument(u *unstructured.Unstructured) (int, error) {
 // would drop an unknown field, and truncate a number that is too large.
 func (s *Server) checkFields(u *unstructured.Unstructured) error {
 	t, err := s.resolveTargetUnprefixed(u)
-	if err != nil || t.Kind.IsUnstructured() {
+	if err != nil {
 		return err
 	}
 
+	if t.Kind.IsUnstructured() {
+		err = service.CheckKnownFields(t, u.Object)
+	} else {
+		err = s.checkTypedFields(t, u)
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
+	}
+	return nil
+}
+
+func (s *Server) checkTypedFields(t service.Target, u *unstructured.Unstructured) error {
 	raw, err := u.MarshalJSON()
 	if err != nil {
 		return err
 	}
 	_, unknownFields, err := s.service.Decoder().DecodeStrict(raw, t.Kind.GVK)
-	if err := cmp.Or(err, unknownFields); err != nil {
-		return fmt.Errorf("%s %s: %w", t.Kind.GVK.Kind, t.Key(), err)
-	}
-	return nil
+	return cmp.Or(err, unknownFields)
 }
 
 // loadItems stores the items of a list, which may be lists themselves, and

@@ -39,6 +39,10 @@ type definition struct {
 		Scope string          `json:"scope"`
 
 		Versions []definitionVersion `json:"versions"`
+
+		// These have no effect here. They are listed for CheckKnownFields.
+		Conversion            map[string]any `json:"conversion"`
+		PreserveUnknownFields bool           `json:"preserveUnknownFields"`
 	} `json:"spec"`
 	Status definitionStatus `json:"status"`
 }

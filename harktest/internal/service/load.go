@@ -107,6 +107,16 @@ func checkAddressable(name string) error {
 	return nil
 }
 
+// CheckKnownFields returns an error if an object of a kind without a Go type has an
+// unknown field in its metadata, or in its spec if it is a CRD.
+func CheckKnownFields(t Target, fields map[string]any) error {
+	checked := map[string]any{"metadata": fields["metadata"]}
+	if t.Kind.StorageName() == crdStorage {
+		checked["spec"] = fields["spec"]
+	}
+	return runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(checked, &definition{}, true)
+}
+
 // checkServable rejects a CRD whose kind would not be served as it says. It
 // accepts all other objects.
 func checkServable(t Target, obj runtime.Object) error {
