@@ -75,6 +75,9 @@ func TestFinalizer_staysIfTheCleanupLosesItsJobOrItsAnswer(t *testing.T) {
 		`false >"$HARK_RESULT"; true`:                   "it is empty",
 		`echo "$(false)" >"$HARK_RESULT"`:               "it is empty",
 		"echo '{\"retry\":true}' >\"$HARK_RESULT\"\r\n": "Unix line ends",
+
+		// The variable gets one carriage return, and the name of the file another.
+		"file=$HARK_RESULT\r\necho '{\"retry\":true}' >\"$file\"\r\n": "Unix line ends",
 	} {
 		hark := c.run("nodes", "--once", "--max-tries=1", strings.TrimSpace(finalizerFlag), "--", "sh", "-c", script)
 		code := hark.exit()
