@@ -3,6 +3,7 @@ package connect
 import (
 	"bufio"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
@@ -32,7 +33,7 @@ import (
 // not used, because it depends on cli-runtime and so on Kustomize.
 
 // applyPluginPolicy gives the credential plugin of config, if it has one, the policy
-// of the user's kuberc. Unlike kubectl, it fails for any kuberc that it cannot read,
+// of the user's kuberc. Unlike kubectl, it fails if it cannot read the policy,
 // because that may be meant to forbid the plugin.
 func (f *Flags) applyPluginPolicy(config *rest.Config) error {
 	if config.ExecProvider == nil {
@@ -107,11 +108,16 @@ func decodePreference(in io.Reader) (*kuberc.Preference, error) {
 		if err != nil {
 			return nil, err
 		}
-		if content, _ := yaml.ToJSON(document); string(content) == "null" {
+
+		var fields map[string]any
+		if err := yaml.Unmarshal(document, &fields); err != nil {
+			return nil, err
+		}
+		if fields == nil {
 			continue // only comments
 		}
 
-		object, _, err := scheme.StrictCodecs.UniversalDecoder().Decode(document, nil, nil)
+		object, err := decodePolicyFields(fields)
 		if runtime.IsNotRegisteredError(err) {
 			unknownErr = err
 			continue
@@ -119,4 +125,19 @@ func decodePreference(in io.Reader) (*kuberc.Preference, error) {
 		preference, _ := object.(*kuberc.Preference)
 		return preference, err
 	}
+}
+
+// decodePolicyFields decodes a document without its aliases and defaults. A mistake in
+// those leaves no doubt about the policy, and kubectl only warns of it.
+func decodePolicyFields(fields map[string]any) (runtime.Object, error) {
+	delete(fields, "aliases")
+	delete(fields, "defaults")
+	delete(fields, "overrides") // the name of defaults in v1alpha1
+
+	content, err := json.Marshal(fields)
+	if err != nil {
+		return nil, err
+	}
+	object, _, err := scheme.StrictCodecs.UniversalDecoder().Decode(content, nil, nil)
+	return object, err
 }

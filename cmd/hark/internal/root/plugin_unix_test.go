@@ -156,6 +156,8 @@ func TestKuberc_decidesWhetherAPluginRuns(t *testing.T) {
 		"another allowed":   {kuberc: allow + "- name: cat\n", says: refused},
 		"a newer one first": {kuberc: strings.Replace(header, "v1beta1", "v9", 1) + "---\n" + denyAll, says: refused},
 		"an unknown field":  {kuberc: denyAll + "other: 1\n", says: "ignored a part of"},
+		"a bad alias":       {kuberc: header + "aliases: 1\n", runs: true},
+		"a bad default":     {kuberc: denyAll + "defaults: [{options: [{default: true}]}]\n", says: refused},
 		"mistyped policy":   {kuberc: header + "credentialPluginPolicy: denyall\n", says: unusable},
 		"no YAML":           {kuberc: denyAll + "[", says: unusable},
 		"a missing file":    {kuberc: header, env: environment{"KUBERC": "/no/such/kuberc"}, says: unusable},
