@@ -89,7 +89,10 @@ func parseState(content []byte) (*State, error) {
 	}
 
 	// Unmarshal goes on after a field of another type, which a newer format may have.
-	var f stateFile
+	var f struct {
+		stateFile
+		Keys json.RawMessage `json:"keys"`
+	}
 	err = json.Unmarshal(content, &f)
 	switch {
 	case f.Schema != stateSchema && strings.HasPrefix(f.Schema, stateSchemaPrefix):
@@ -100,16 +103,41 @@ func parseState(content []byte) (*State, error) {
 		return nil, fmt.Errorf("%w: its schema is %q; want %s", ErrNoState, f.Schema, stateSchema)
 	}
 
-	for i := range f.Keys {
-		kept := &f.Keys[i]
+	keys, err := parseKeys(f.Keys)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoState, err)
+	}
+	return &State{Scope: f.Scope, Keys: keys}, nil
+}
+
+// parseKeys decodes the valid JSON of stateFile.Keys. It checks each key at once,
+// because an empty one takes fifty times more memory than in the file.
+func parseKeys(content []byte) (keys []SavedKey, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(content))
+	switch start, _ := decoder.Token(); start {
+	case nil:
+		return nil, nil // the field is missing or null
+	case json.Delim('['):
+		keys = []SavedKey{}
+	default:
+		return nil, errors.New("its keys are not a list")
+	}
+
+	for decoder.More() {
+		var kept SavedKey
+		if err := decoder.Decode(&kept); err != nil {
+			return nil, err
+		}
+
 		lacksName := kept.Resource == "" || kept.Name == ""
 		hasNegativeCount := kept.Tries < 0 || kept.Failures < 0
 		if lacksName || hasNegativeCount {
-			return nil, fmt.Errorf("%w: key %d is incomplete", ErrNoState, i+1)
+			return nil, fmt.Errorf("key %d is incomplete", len(keys)+1)
 		}
 		kept.Error = truncate(kept.Error)
+		keys = append(keys, kept)
 	}
-	return &State{Scope: f.Scope, Keys: f.Keys}, nil
+	return keys, nil
 }
 
 // WriteState replaces a state file atomically: a reader finds the old or the new

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -73,5 +74,19 @@ func TestWriteState_writesNoFileThatReadStateWouldRefuse(t *testing.T) {
 	err := WriteState(path, &State{Keys: slices.Repeat([]SavedKey{key}, MaxStateBytes>>20)})
 	if !errors.Is(err, ErrStateTooLarge) || len(must.Get(ReadState(path)).Keys) != 1 {
 		t.Errorf("error %v; want the limit, and the old file", err)
+	}
+}
+
+func TestReadState_stopsAtTheFirstIncompleteKey(t *testing.T) {
+	content := []byte(`{"schema":"hark.run.state/v1","keys":[` + strings.Repeat("{},", 1<<18) + "{}]}")
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := parseState(content)
+	runtime.ReadMemStats(&after)
+
+	ratio := (after.TotalAlloc - before.TotalAlloc) / uint64(len(content))
+	if !errors.Is(err, ErrNoState) || ratio > 20 {
+		t.Errorf("error %v, after allocating %d times the size of the file", err, ratio)
 	}
 }
