@@ -1,6 +1,7 @@
 package root
 
 import (
+	"fmt"
 	"io"
 	"log"
 	"net"
@@ -147,4 +148,21 @@ func TestRun_failsIfOnceHasSkippedAnUnreadableObject(t *testing.T) {
 		t.Errorf("exit %d; want 1\n%s", code, hark.err)
 	}
 	hark.prints("configmaps/default/a")
+}
+
+func TestRun_blamesItsReaderForWorkThatIsLeft(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	for i := range 50 {
+		c.createConfigMap(fmt.Sprint("c", i), "1")
+	}
+
+	// Nothing runs before the first list, which waits for the reader to go.
+	lift := c.Inject(harktest.Fault{Resource: "configmaps", Code: 503})
+	hark := c.run("configmaps", "--wait", "--workers=1", "--", program(t, "env"))
+	hark.out.fail(brokenPipeError(t))
+	lift()
+
+	if code := hark.exit(); code != cmdutil.ExitError || !strings.Contains(hark.err.String(), "to a file") {
+		t.Errorf("exit %d; want 1, and the advice to redirect the output\n%s", code, hark.err)
+	}
 }
