@@ -14,7 +14,6 @@ import (
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/writes"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -210,32 +209,6 @@ func scalarField(object map[string]any, field string) (text string, found bool) 
 		return "", false
 	}
 	return fmt.Sprint(value), true
-}
-
-// SelectsResponse is like Selects for an object in the response to a write. If
-// that object is not in the form that the cache keeps, its fields may have
-// other names or be missing, so only its metadata is used.
-func (s *Selection) SelectsResponse(w *writes.Write, object *wire.Object) (selected, certain bool) {
-	if s.CanStore(w, object) {
-		return s.Selects(object)
-	}
-	return s.SelectsByMetadata(object)
-}
-
-// CanStore reports whether an object in the response to a write can stand in
-// for the one that the watch will deliver. It must be in an encoding and API
-// version that the cache's readers decode, and contain all the fields that they
-// read.
-func (s *Selection) CanStore(w *writes.Write, object *wire.Object) bool {
-	kind := s.Kind()
-	readsProtobuf := kind.Protobuf && !s.options.JSON && !s.options.AnyVersion
-	if object.Encoding() == wire.Protobuf && !readsProtobuf {
-		return false
-	}
-	if w.MetadataOnly && !s.options.MetadataOnly {
-		return false
-	}
-	return w.Resource.Version == kind.GVR.Version
 }
 
 // termsFor returns the terms of byContent that can be evaluated on an object. A
