@@ -141,7 +141,7 @@ func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
 				kinds.Nodes().Informer().GetStore().ListKeys())
 			contract.Expect(t, "false true",
 				kinds.ConfigMaps().Informer().HasSynced(),
-				contract.Logged.TakeCount("a client for that namespace") > 0)
+				w.Logged.TakeCount("a client for that namespace") > 0)
 		})
 	}
 }
@@ -253,7 +253,7 @@ func TestUse_logsOnceIfItLacksTheLowPeak(t *testing.T) {
 		if w.IsUnwrapped {
 			want = "1"
 		}
-		contract.Expect(w, want, contract.Logged.TakeCount(text))
+		contract.Expect(w, want, w.Logged.TakeCount(text))
 	})
 
 	// A wrapper around the client might change objects, so the informer cannot
@@ -264,6 +264,6 @@ func TestUse_logsOnceIfItLacksTheLowPeak(t *testing.T) {
 		rig.Must(t, clientgo.Use(w.Factory, wrapper{w.Client.CoreV1().Pods("")}, nil))
 		w.Start()
 		contract.Expect(t, "1 true",
-			contract.Logged.TakeCount(text), w.Factory.Core().V1().Pods().Informer().HasSynced())
+			w.Logged.TakeCount(text), w.Factory.Core().V1().Pods().Informer().HasSynced())
 	})
 }

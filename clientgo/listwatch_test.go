@@ -276,7 +276,7 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 				informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, example, 0, nil))
 
 				rig.Settle(10 * time.Second)
-				contract.Expect(t, "false true", informer.HasSynced(), contract.Logged.TakeCount(want) > 0)
+				contract.Expect(t, "false true", informer.HasSynced(), w.Logged.TakeCount(want) > 0)
 			})
 		}
 	}
@@ -291,6 +291,6 @@ func TestListWatch_logsThatAWrapperHasNoReadYourWrites(t *testing.T) {
 
 		w.Put("a=1")
 		contract.Expect(t, "1 [default/a]",
-			contract.Logged.TakeCount("without a wrapper"), informer.GetStore().ListKeys())
+			w.Logged.TakeCount("without a wrapper"), informer.GetStore().ListKeys())
 	})
 }

@@ -175,10 +175,10 @@ func TestWatchErrorHandler_learnsTheLastVersionFromItsReflector(t *testing.T) {
 
 func TestInformer_asksAFakeOnlyForOneListAndOneWatch(t *testing.T) {
 	contract.OnEachClient(t, contract.Fakes[:1], func(w *contract.World) {
-		contract.Logged.Take() // ListWatch cannot tell a fake from a wrapper, so it logs a line.
+		w.Logged.Take() // ListWatch cannot tell a fake from a wrapper, so it logs a line.
 		w.Start()
 		rig.Settle(24 * time.Hour)
-		contract.Expect(w, "2 []", len(w.Fake.Actions()), contract.Logged.Take())
+		contract.Expect(w, "2 []", len(w.Fake.Actions()), w.Logged.Take())
 	})
 }
 
@@ -560,13 +560,13 @@ func TestTransform_failsAListButOnlyOneEventOfAWatch(t *testing.T) {
 		rig.Settle(10 * time.Second)
 		isStreamed := w.Server != nil && !w.IsOld
 		contract.Expect(w, fmt.Sprint(isStreamed, true),
-			w.Informer.HasSynced(), contract.Logged.TakeCount("a bad value") > 0)
+			w.Informer.HasSynced(), w.Logged.TakeCount("a bad value") > 0)
 
 		w.Put("a=1")
 		rig.Settle(time.Minute)
-		contract.Logged.Take()
+		w.Logged.Take()
 		w.Put("a=bad", "b=1")
-		contract.Expect(w, "true [a=1 b=1]", contract.Logged.TakeCount("a bad value") > 0, w.Cached())
+		contract.Expect(w, "true [a=1 b=1]", w.Logged.TakeCount("a bad value") > 0, w.Cached())
 	})
 }
 

@@ -210,7 +210,7 @@ func TestListerWatcher_isListedAgainAfterAPanic(t *testing.T) {
 			s.run(w, &corev1.ConfigMap{})
 			time.Sleep(time.Minute)
 			contract.Expect(w, want, s.calls.Take(), panics.Take())
-			contract.Expect(w, "0", contract.Logged.TakeCount("Failed to watch"))
+			contract.Expect(w, "0", w.Logged.TakeCount("Failed to watch"))
 		})
 	}
 }

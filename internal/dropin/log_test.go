@@ -103,7 +103,7 @@ func TestInformer_logsEachEventOfTheWrongType(t *testing.T) {
 		for _, event := range []watch.EventType{watch.Added, watch.Modified, watch.Deleted, watch.Bookmark} {
 			watcher.Action(event, &corev1.Secret{})
 			synctest.Wait()
-			if n := contract.Logged.TakeCount("a *v1.Secret instead of"); n != 1 {
+			if n := w.Logged.TakeCount("a *v1.Secret instead of"); n != 1 {
 				t.Errorf("%s was logged %d times; want once", event, n)
 			}
 		}
@@ -127,14 +127,14 @@ func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 				contract.ShowAll(clientgo.List[corev1.ConfigMap](w.Store, "default", selector)))
 			time.Sleep(20 * time.Second)
 		}
-		contract.Expect(w, "[]", contract.Logged.Take())
+		contract.Expect(w, "[]", w.Logged.Take())
 
 		// A generated lister decodes all objects of the namespace.
 		for range 20 {
 			contract.Expect(w, "[o7=7]", contract.ShowAll(w.Lister.ConfigMaps("default").List(selector)))
 			time.Sleep(20 * time.Second)
 		}
-		contract.Expect(w, "1", contract.Logged.TakeCount("clientgo.List"))
+		contract.Expect(w, "1", w.Logged.TakeCount("clientgo.List"))
 	})
 }
 
@@ -150,7 +150,7 @@ func TestInformer_namesTheRemedyForAStreamingListWithoutBookmarks(t *testing.T) 
 				rig.Must(t, w.Server.Put(contract.Object(fmt.Sprintf(format, n))))
 				time.Sleep(5 * time.Second)
 			}
-			contract.Expect(w, "1", contract.Logged.TakeCount("KUBE_FEATURE_WatchListClient=false"))
+			contract.Expect(w, "1", w.Logged.TakeCount("KUBE_FEATURE_WatchListClient=false"))
 		})
 	}
 }
@@ -169,6 +169,6 @@ func TestInformer_logsTheRelistForAWriteToAnotherCluster(t *testing.T) {
 		contract.Expect(w, "[phantom=1]", w.Cached())
 
 		rig.Settle(time.Hour)
-		contract.Expect(w, "[] 1", w.Cached(), contract.Logged.TakeCount("another cluster"))
+		contract.Expect(w, "[] 1", w.Cached(), w.Logged.TakeCount("another cluster"))
 	})
 }

@@ -34,7 +34,7 @@ func withLateWatch(t *testing.T, onTransform func(w *contract.World, obj any), t
 func TestOwnWrites_areShownDespiteASlowTransform(t *testing.T) {
 	withLateWatch(t, func(*contract.World, any) { time.Sleep(3 * time.Second) }, func(w *contract.World) {
 		w.Put("a=1", "b=1", "c=1", "a=2")
-		contract.Expect(w, "[a=2 b=1 c=1] []", w.Cached(), contract.Logged.Take())
+		contract.Expect(w, "[a=2 b=1 c=1] []", w.Cached(), w.Logged.Take())
 	})
 }
 
@@ -64,7 +64,7 @@ func TestOwnWrites_costOnePauseIfATransformReadsItsStore(t *testing.T) {
 			w.Cached()
 		}
 		contract.Expect(w, "5s 1",
-			time.Since(began).Truncate(time.Second), contract.Logged.TakeCount("read-your-writes has ended"))
+			time.Since(began).Truncate(time.Second), w.Logged.TakeCount("read-your-writes has ended"))
 
 		rig.Settle(time.Minute)
 		contract.Expect(w, "[a=19]", w.Cached())
@@ -83,7 +83,7 @@ func TestOwnWrites_logWhenTooManyWaitForTheWatch(t *testing.T) {
 			rig.Must(w, err)
 		}
 		contract.Expect(w, "68 1",
-			len(w.Store.ListKeys()), contract.Logged.TakeCount("read-your-writes is suspended"))
+			len(w.Store.ListKeys()), w.Logged.TakeCount("read-your-writes is suspended"))
 
 		// Read-your-writes resumes when the watch has caught up.
 		rig.Settle(time.Minute)
