@@ -38,6 +38,7 @@ lint: ## gofmt, prettier, go mod tidy, and the linters of code, workflows and re
 	"$$(.ci/tool prettier)" --check internal/dash/page/*.js
 	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
 	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
+	cd e2e/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
 	"$$(.ci/tool actionlint)"
 	"$$(.ci/tool goreleaser)" check
 
