@@ -54,9 +54,9 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// restore before each watch. The server turns these small requests away.
 	{".*", "restart-5s,429", "hark.Manager", "reads"},
 
-	// If the server rejects its check for ten seconds, a restore can no longer be
+	// If the server rejects or ignores its check for long, a restore can no longer be
 	// ruled out, so it lists. The peer makes no such promise.
-	{".*", ".*,busy-.*", "hark.Manager", "lists"},
+	{".*", ".*,busy-.*|black-hole", "hark.Manager", "lists"},
 
 	// Each of its many watches also needs a check, or two without bookmarks. A busy
 	// server makes it repeat each of these small requests.
