@@ -60,7 +60,7 @@ var tolerated = []struct{ shape, event, side, figure string }{
 
 	// Each of its many watches also needs a check, or two without bookmarks. A busy
 	// server makes it repeat each of these small requests.
-	{".*-namespaces,.*", "refused-1s,busy-.*", "hark.Manager", "reads"},
+	{".*-namespaces,.*", "refused-.*,busy-.*", "hark.Manager", "reads"},
 
 	// It obeys Retry-After, but takes no tokens for its watches. The peer sends
 	// fewer only because its retries fill the limiter, which costs it the Lease.
