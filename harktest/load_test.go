@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark/harktest"
 )
@@ -79,6 +80,38 @@ func BenchmarkUpdate(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		if err := s.Change(ctx, p, func() { p.Labels["i"] = fmt.Sprint(i) }); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+// BenchmarkList lists a few of many objects. Only a list by label should take longer
+// with more objects, as on a real server.
+func BenchmarkList(b *testing.B) {
+	for _, count := range []int{10_000, 100_000} {
+		s := harktest.StartWith(b, harktest.Options{InMemory: true, History: 1})
+		for i := range count {
+			name := fmt.Sprint("map-", i)
+			meta := metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{"app": name}}
+			if err := s.Preload(&corev1.ConfigMap{ObjectMeta: meta}); err != nil {
+				b.Fatal(err)
+			}
+		}
+
+		config := s.Config()
+		config.QPS = -1
+		api := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default")
+		for name, o := range map[string]metav1.ListOptions{
+			"name":  {FieldSelector: "metadata.name=map-7"},
+			"label": {LabelSelector: "app=map-7"},
+			"page":  {Limit: 10},
+		} {
+			b.Run(fmt.Sprint(name, "/", count), func(b *testing.B) {
+				for b.Loop() {
+					if list, err := api.List(ctx, o); err != nil || len(list.Items) == 0 {
+						b.Fatal("no objects: ", err)
+					}
+				}
+			})
 		}
 	}
 }

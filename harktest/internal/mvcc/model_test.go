@@ -136,6 +136,17 @@ func compareReads(t *testing.T, s *Store[*value], m *model, random *rand.Rand, a
 		t.Fatalf("CountAfter(%q, %s) = %d; want %d", namespace, after, n, len(want))
 	}
 
+	if got, want := s.Count("r", snapshot, namespace), len(m.list(version, namespace, watch.Key{})); got != want {
+		t.Fatalf("Count(%q) at %d = %d; want %d", namespace, version, got, want)
+	}
+	for r := range snapshot.All("", watch.Key{}) {
+		hasOtherName := func(other *Record[*value]) bool { return other.Key.Name != r.Key.Name }
+		want := slices.DeleteFunc(slices.Collect(snapshot.All(namespace, after)), hasOtherName)
+		if got := slices.Collect(snapshot.Named(r.Key.Name, namespace, after)); !slices.Equal(got, want) {
+			t.Fatalf("Named(%q, %q, %s) has %d records; want %d", r.Key.Name, namespace, after, len(got), len(want))
+		}
+	}
+
 	cursor, err := s.Watch("r", uint64(version), 0)
 	if err != nil {
 		t.Fatal(err)

@@ -83,6 +83,30 @@ func (s Snapshot[V]) All(namespace string, start watch.Key) iter.Seq[*Record[V]]
 	}
 }
 
+// Named is like All, but yields only the records with a name. It takes a lookup for
+// each namespace.
+func (s Snapshot[V]) Named(name, namespace string, start watch.Key) iter.Seq[*Record[V]] {
+	return func(yield func(*Record[V]) bool) {
+		for next := s.first(namespace, start); next != nil; {
+			k := watch.Key{Namespace: next.Key.Namespace, Name: name}
+			if r := s.Get(k); r != nil && compareKeys(k, start) > 0 && !yield(r) {
+				return
+			}
+
+			// No namespace has a slash, so this key lies between two namespaces.
+			next = s.first(namespace, watch.Key{Namespace: k.Namespace + "/"})
+		}
+	}
+}
+
+// first returns the first record of All, or nil.
+func (s Snapshot[V]) first(namespace string, start watch.Key) *Record[V] {
+	for r := range s.All(namespace, start) {
+		return r
+	}
+	return nil
+}
+
 // CountAfter returns how many records All(namespace, start) yields.
 func (s Snapshot[V]) CountAfter(namespace string, start watch.Key) int {
 	count := 0

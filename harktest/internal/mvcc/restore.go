@@ -51,7 +51,7 @@ func (s *Store[V]) renumberedCopy(start uint64, copyOf func(V) V) *Store[V] {
 		value := copyOf(old.record.Value)
 		value.SetResourceVersion(fresh.version)
 		record := &Record[V]{Key: old.record.Key, Version: fresh.version, Value: value}
-		fresh.tables[old.resource].root.ReplaceOrInsert(record)
+		fresh.tables[old.resource].put(record)
 	}
 
 	// A table's floor is the oldest state that can be read from it. Without a

@@ -159,7 +159,7 @@ func (s *Store[V]) ensureTable(resource string) *resourceTable[V] {
 	t := s.tables[resource]
 	if t == nil {
 		empty := newTree[V]()
-		t = &resourceTable[V]{limit: s.history, root: empty, floorRoot: empty}
+		t = &resourceTable[V]{limit: s.history, root: empty, floorRoot: empty, sizes: map[string]int{}}
 		s.tables[resource] = t
 	}
 	return t
@@ -183,6 +183,22 @@ func (s *Store[V]) latestSnapshot(resource string) Snapshot[V] {
 		return Snapshot[V]{Version: s.version, root: t.root}
 	}
 	return Snapshot[V]{Version: s.version, root: newTree[V]()}
+}
+
+// Count returns the number of records that a snapshot of a resource has in a namespace,
+// or in all for "". That takes a scan only for one namespace of an outdated snapshot.
+func (s *Store[V]) Count(resource string, snapshot Snapshot[V], namespace string) int {
+	if namespace == "" {
+		return snapshot.root.Len()
+	}
+
+	s.mu.RLock()
+	if t := s.tables[resource]; t != nil && t.root == snapshot.root {
+		defer s.mu.RUnlock()
+		return t.sizes[namespace]
+	}
+	s.mu.RUnlock()
+	return snapshot.CountAfter(namespace, watch.Key{})
 }
 
 // SnapshotAt returns the state of a resource at exactly one version. It fails

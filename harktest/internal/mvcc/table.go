@@ -19,6 +19,9 @@ type resourceTable[V any] struct {
 	// root is the newest state.
 	root *tree[V]
 
+	// sizes holds the number of records in root for each namespace that has any.
+	sizes map[string]int
+
 	// window holds the newest events, oldest first.
 	window []historyEntry[V]
 	// limit is the greatest length of window. It does not change.
@@ -50,13 +53,29 @@ func (t *resourceTable[V]) apply(event Event[V]) {
 	// clone shares its nodes until they are written.
 	t.root = t.root.Clone()
 	if event.Type == Deleted {
-		t.root.Delete(event.Current)
+		t.remove(event.Current)
 	} else {
-		t.root.ReplaceOrInsert(event.Current)
+		t.put(event.Current)
 	}
 
 	t.window = append(t.window, historyEntry[V]{event: event, root: t.root})
 	t.trimHistory()
+}
+
+// put adds or replaces a record in root, which no reader may have yet.
+func (t *resourceTable[V]) put(r *Record[V]) {
+	if _, existed := t.root.ReplaceOrInsert(r); !existed {
+		t.sizes[r.Key.Namespace]++
+	}
+}
+
+// remove is the opposite of put, for a key that exists.
+func (t *resourceTable[V]) remove(r *Record[V]) {
+	t.root.Delete(r)
+	t.sizes[r.Key.Namespace]--
+	if t.sizes[r.Key.Namespace] == 0 {
+		delete(t.sizes, r.Key.Namespace)
+	}
 }
 
 // trimHistory forgets the events that exceed the limit. It only moves the start

@@ -72,6 +72,17 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 
 	list := &List{ResourceVersion: strconv.FormatUint(snapshot.Version, 10)}
 	list.fillPage(snapshot, sel, start, limit)
+
+	if list.Continue != "" && sel.empty() {
+		// The store can often count the objects of a first page without a scan.
+		var fromStart int
+		if o.Continue == "" {
+			fromStart = s.store.Count(t.Kind.StorageName(), snapshot, sel.namespace)
+		} else {
+			fromStart = snapshot.CountAfter(sel.namespace, start)
+		}
+		list.Remaining = new(int64(fromStart) - limit)
+	}
 	return list, nil
 }
 
@@ -124,10 +135,14 @@ func (s *Service) exactSnapshot(k *kind.Kind, version uint64) (storeSnapshot, er
 }
 
 // fillPage adds up to limit matching records that follow the key start. A limit
-// of 0 means all of them. If more records match, it also sets l.Continue, and
-// l.Remaining if there are no selectors.
+// of 0 means all of them. If more records match, it also sets l.Continue.
 func (l *List) fillPage(snapshot storeSnapshot, sel objectSelector, start watch.Key, limit int64) {
-	for record := range snapshot.All(sel.namespace, start) {
+	candidates := snapshot.All(sel.namespace, start)
+	if sel.name != "" {
+		candidates = snapshot.Named(sel.name, sel.namespace, start)
+	}
+
+	for record := range candidates {
 		if !sel.matches(record) {
 			continue
 		}
@@ -137,10 +152,6 @@ func (l *List) fillPage(snapshot storeSnapshot, sel objectSelector, start watch.
 		if limit > 0 && int64(len(l.Records)) == limit {
 			last := l.Records[limit-1].Key
 			l.Continue = encodeContinue(int64(snapshot.Version), last)
-			if sel.empty() {
-				remaining := int64(snapshot.CountAfter(sel.namespace, last))
-				l.Remaining = &remaining
-			}
 			return
 		}
 		l.Records = append(l.Records, record)
