@@ -19,7 +19,7 @@ func (q *pausingQueue) Resume() { q.isPaused = false }
 
 func TestFairQueue_passesPauseAndResumeOn(t *testing.T) {
 	plain := new(pausingQueue)
-	order := fairOrder[string]{workqueue.New(workqueue.Options[string]{})}
+	order := fairOrder[string]{workqueue.NewTurns[string]()}
 	fair := newFairQueue[string](plain, order).(pausable)
 
 	fair.Pause()

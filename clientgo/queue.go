@@ -1,6 +1,8 @@
 package clientgo
 
 import (
+	"strings"
+
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	clientqueue "k8s.io/client-go/util/workqueue"
@@ -23,9 +25,7 @@ import (
 func NewQueue[T comparable](
 	name string, limiter clientqueue.TypedRateLimiter[T],
 ) clientqueue.TypedRateLimitingInterface[T] {
-	// Hark's queue shares the workers' time equally among "lanes", which are
-	// groups of items. Here each namespace is a lane.
-	order := fairOrder[T]{workqueue.New(workqueue.Options[T]{Lane: namespaceOfItem[T]})}
+	order := fairOrder[T]{workqueue.NewTurns[T]()}
 
 	// Stack client-go's three queues on top of Hark's order.
 	plain := clientqueue.NewTypedWithConfig(clientqueue.TypedQueueConfig[T]{Name: name, Queue: order})
@@ -41,8 +41,10 @@ func NewQueue[T comparable](
 func namespaceOfItem[T comparable](item T) string {
 	switch item := any(item).(type) {
 	case string:
-		namespace, _, _ := cache.SplitMetaNamespaceKey(item) // "" for a key of another form
-		return namespace
+		// cache.SplitMetaNamespaceKey does the same, but allocates.
+		if namespace, name, found := strings.Cut(item, "/"); found && !strings.Contains(name, "/") {
+			return namespace
+		}
 	case cache.ObjectName:
 		return item.Namespace
 	case types.NamespacedName:
@@ -52,21 +54,14 @@ func namespaceOfItem[T comparable](item T) string {
 }
 
 // fairOrder implements clientqueue.Queue, the container in which client-go's
-// queue keeps its ready items, with Hark's queue. That queue is never given a
-// delayed item, so it starts no timer and needs no shutdown.
-type fairOrder[T comparable] struct{ *workqueue.Queue[T] }
+// queue keeps its ready items. Turns shares the workers' time equally among "lanes",
+// which are groups of items. Here each namespace is a lane.
+type fairOrder[T comparable] struct{ *workqueue.Turns[T] }
 
 // Touch does nothing, so an item that is added again keeps its place.
 func (o fairOrder[T]) Touch(T) {}
 
-func (o fairOrder[T]) Push(item T) { o.Add(item) }
-
-// Pop neither blocks nor fails, because client-go calls it only if there is an
-// item, and the order is never shut down.
-func (o fairOrder[T]) Pop() T {
-	item, _ := o.Get()
-	return item
-}
+func (o fairOrder[T]) Push(item T) { o.Turns.Push(item, namespaceOfItem(item)) }
 
 // fairQueue is client-go's queue, except that it also passes Done on to the
 // fairOrder. The order needs that call to measure the workers' time, and

@@ -7,12 +7,12 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	clientgo "k8s.io/client-go/util/workqueue"
 
+	"github.com/gocampus/hark/internal/testing/cputime"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -129,9 +129,9 @@ func measure(ops int, run func()) cost {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 
-	began := processorTime()
+	began := cputime.Used()
 	run()
-	spent := processorTime() - began
+	spent := cputime.Used() - began
 
 	runtime.ReadMemStats(&after)
 	return cost{
@@ -139,15 +139,6 @@ func measure(ops int, run func()) cost {
 		allocs:      float64(after.Mallocs-before.Mallocs) / float64(ops),
 		bytes:       float64(after.TotalAlloc-before.TotalAlloc) / float64(ops),
 	}
-}
-
-// processorTime returns the CPU time of this process.
-func processorTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // BenchmarkAgainstClientgo measures both queues in turns, in one process. It reports the median

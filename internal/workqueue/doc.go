@@ -99,6 +99,7 @@
 //	schedule.go   when it is due; own.go if it made the change itself
 //	timer.go      how it is queued when that time comes
 //	order.go      when it is its turn
+//	turns.go      that order alone, for client-go's queue
 //	worker.go     how a Pool runs it
 //	verdict.go    what the result of the run leads to
 //	failure.go    how its backoff grows
