@@ -153,8 +153,12 @@ func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
 // Keys returns the keys of a resource that are queued, delayed, running or
 // parked, or that another process works on. See telemetry.Controller.Keys.
 func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
-	var keys []telemetry.KeyStatus
-	seen := map[Key]bool{} // the first state that is added for a key wins
+	// There may be very many, and growing by steps would take most of the time.
+	stats := c.pool.Queue().Stats()
+	expected := stats.Queued + stats.Delayed + stats.Processing + stats.Parked
+	keys := slices.Grow([]telemetry.KeyStatus(nil), expected)
+
+	seen := make(map[Key]bool, expected) // the first state that is added for a key wins
 	add := func(k Key, s telemetry.KeyStatus) {
 		if k.Resource != resource || seen[k] {
 			return

@@ -265,9 +265,9 @@ func (r *recorder) workerFinding(c *dashapi.Controller, now time.Time) (dashapi.
 
 // runningKeys returns the keys that are being reconciled, the oldest first.
 func (s *controllerSnapshot) runningKeys() (keys []*keyEntry) {
-	for i := range s.keys {
-		if s.keys[i].State == running {
-			keys = append(keys, &s.keys[i])
+	for _, k := range s.notable {
+		if k.State == running {
+			keys = append(keys, k)
 		}
 	}
 	return keys

@@ -27,63 +27,106 @@ const maxFailureLines = 5
 // of a key has only the text of its error, so the type cannot be checked.
 var panicPrefix = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 
-// failingKey is a key that has failed since its last success.
-type failingKey struct {
-	*keyEntry
-	id string // see recorder.keyID
+// failureShape is what the grouping knows of a failing key.
+type failureShape struct {
+	code string // see failureCode
 	// pattern is the key's error without IDs and quoted words. anonymous also
 	// lacks the key's own name and namespace. Both come from errorPatterns.
 	pattern, anonymous string
 }
 
-// failureGroup holds the keys that fail in the same way, the oldest failure first.
+// similarFailures holds the keys of one controller that have the same failureShape.
+// They are part of its snapshot, so that a request need not visit each key.
+type similarFailures struct {
+	failureShape
+	recorder *recorder
+	keys     []*keyEntry
+
+	// oldest is the key that has been failing longest, or that with the lowest ID among
+	// several. oldestID is its recorder.keyID.
+	oldest   *keyEntry
+	oldestID string
+}
+
+// failureGroup holds the keys that fail in the same way.
 type failureGroup struct {
 	// id is the same in each request, as long as the keys fail in this way.
-	id   string
-	keys []failingKey
+	id    string
+	parts []*similarFailures
+	keys  int              // in all parts
+	first *similarFailures // the part with the oldest key, which represents the group
+}
+
+// collectFailures returns those of some keys that have failed since their last success.
+func (r *recorder) collectFailures(keys []keyEntry) (all []*similarFailures) {
+	byShape := map[failureShape]*similarFailures{}
+	for i := range keys {
+		k := &keys[i]
+		if !k.Failing {
+			continue
+		}
+
+		shape := failureShape{code: failureCode(k)}
+		shape.pattern, shape.anonymous = errorPatterns(k.Error, k.name)
+		f := byShape[shape]
+		if f == nil {
+			f = &similarFailures{failureShape: shape, recorder: r, oldest: k}
+			byShape[shape] = f
+			all = append(all, f)
+		}
+
+		f.keys = append(f.keys, k)
+		age := k.failingSince.Compare(f.oldest.failingSince)
+		if age < 0 || age == 0 && r.keyID(k.name) < r.keyID(f.oldest.name) {
+			f.oldest = k
+		}
+	}
+
+	for _, f := range all {
+		f.oldestID = r.keyID(f.oldest.name)
+	}
+	return all
 }
 
 // groupFailingKeys returns a problem for each group of keys that fail in the
 // same way, up to maxFailureLines for each code. A group may span controllers.
 func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
-	for code, keys := range failingKeysByCode(controllers) {
-		list = append(list, describeFailures(code, groupByCause(code, keys))...)
+	for code, failures := range failuresByCode(controllers) {
+		list = append(list, describeFailures(code, groupByCause(code, failures))...)
 	}
 	return list
 }
 
-// keysWithFailure returns the IDs of the keys in the failureGroup with the given id.
-func keysWithFailure(controllers []*recorder, id string) sets.Set[string] {
-	found := sets.Set[string]{}
-	for code, keys := range failingKeysByCode(controllers) {
-		for _, group := range groupByCause(code, keys) {
+// keysWithFailure returns the keys in the failureGroup with the given id.
+func keysWithFailure(controllers []*recorder, id string) sets.Set[controllerKey] {
+	found := sets.Set[controllerKey]{}
+	for code, failures := range failuresByCode(controllers) {
+		for _, group := range groupByCause(code, failures) {
 			if group.id != id {
 				continue
 			}
-			for _, k := range group.keys {
-				found.Insert(k.id)
+			for _, part := range group.parts {
+				for _, k := range part.keys {
+					found.Insert(controllerKey{part.recorder, k.name})
+				}
 			}
 		}
 	}
 	return found
 }
 
-// failingKeysByCode returns the failing keys of all controllers by their
-// failureCode.
-func failingKeysByCode(controllers []*recorder) map[string][]failingKey {
-	byCode := map[string][]failingKey{}
-	for _, r := range controllers {
-		keys := r.snapshot().keys
-		for i := range keys {
-			k := &keys[i]
-			if !k.Failing {
-				continue
-			}
+// controllerKey is a key of a certain controller.
+type controllerKey struct {
+	recorder *recorder
+	name     watch.Key
+}
 
-			failed := failingKey{keyEntry: k, id: r.keyID(k.name)}
-			failed.pattern, failed.anonymous = errorPatterns(k.Error, k.name)
-			code := failureCode(k)
-			byCode[code] = append(byCode[code], failed)
+// failuresByCode returns the failures of all controllers by their failureCode.
+func failuresByCode(controllers []*recorder) map[string][]*similarFailures {
+	byCode := map[string][]*similarFailures{}
+	for _, r := range controllers {
+		for _, f := range r.snapshot().failures {
+			byCode[f.code] = append(byCode[f.code], f)
 		}
 	}
 	return byCode
@@ -108,60 +151,67 @@ func failureCode(k *keyEntry) string {
 // Hiding it is not always right: an object named "timeout" would lose that word
 // from an error that many others have too. So each key takes the pattern that
 // more keys share.
-func groupByCause(code string, keys []failingKey) []failureGroup {
-	// The first key of a group represents it, so the oldest failure goes first.
-	slices.SortFunc(keys, func(a, b failingKey) int {
-		return cmp.Or(a.failingSince.Compare(b.failingSince), cmp.Compare(a.id, b.id))
-	})
-
+func groupByCause(code string, failures []*similarFailures) (groups []*failureGroup) {
 	frequency := map[string]int{}
-	for _, k := range keys {
-		frequency[k.pattern]++
-		if k.anonymous != k.pattern {
-			frequency[k.anonymous]++
+	for _, f := range failures {
+		frequency[f.pattern] += len(f.keys)
+		if f.anonymous != f.pattern {
+			frequency[f.anonymous] += len(f.keys)
 		}
 	}
 
-	byCause := map[string][]failingKey{}
-	for _, k := range keys {
-		cause := k.pattern
-		if frequency[k.anonymous] > frequency[cause] {
-			cause = k.anonymous
+	byCause := map[string]*failureGroup{}
+	for _, f := range failures {
+		cause := f.pattern
+		if frequency[f.anonymous] > frequency[cause] {
+			cause = f.anonymous
 		}
-		byCause[cause] = append(byCause[cause], k)
+
+		group := byCause[cause]
+		if group == nil {
+			hash := sha256.Sum256([]byte(code + " " + cause))
+			group = &failureGroup{id: hex.EncodeToString(hash[:8]), first: f}
+			byCause[cause] = group
+			groups = append(groups, group)
+		}
+		group.add(f)
 	}
 
-	var groups []failureGroup
-	for cause, keys := range byCause {
-		hash := sha256.Sum256([]byte(code + " " + cause))
-		groups = append(groups, failureGroup{id: hex.EncodeToString(hash[:8]), keys: keys})
-	}
-	slices.SortFunc(groups, func(a, b failureGroup) int {
-		return cmp.Or(len(b.keys)-len(a.keys), cmp.Compare(a.keys[0].id, b.keys[0].id))
+	slices.SortFunc(groups, func(a, b *failureGroup) int {
+		return cmp.Or(b.keys-a.keys, cmp.Compare(a.first.oldestID, b.first.oldestID))
 	})
 	return groups
+}
+
+func (g *failureGroup) add(f *similarFailures) {
+	g.parts = append(g.parts, f)
+	g.keys += len(f.keys)
+
+	age := f.oldest.failingSince.Compare(g.first.oldest.failingSince)
+	if cmp.Or(age, cmp.Compare(f.oldestID, g.first.oldestID)) < 0 {
+		g.first = f
+	}
 }
 
 // describeFailures returns a problem for each of the first maxFailureLines
 // groups, with the error of the group's first key as an example. The keys of
 // any further groups are counted in the field More of the last problem.
-func describeFailures(code string, groups []failureGroup) (list []dashapi.Attention) {
+func describeFailures(code string, groups []*failureGroup) (list []dashapi.Attention) {
 	for _, group := range groups {
-		keys := group.keys
 		if len(list) == maxFailureLines {
-			list[maxFailureLines-1].More += len(keys)
+			list[maxFailureLines-1].More += group.keys
 			continue
 		}
 
 		a := dashapi.Attention{
 			Code:    code,
 			Failure: group.id,
-			Keys:    len(keys),
-			Error:   keys[0].Error,
-			Since:   keys[0].failingSince,
+			Keys:    group.keys,
+			Error:   group.first.oldest.Error,
+			Since:   group.first.oldest.failingSince,
 		}
-		if len(keys) == 1 {
-			a.Key = keys[0].id
+		if group.keys == 1 {
+			a.Key = group.first.oldestID
 		}
 		list = append(list, a)
 	}

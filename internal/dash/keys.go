@@ -20,9 +20,9 @@ import (
 // the cutoff, so f is only counted, while c still becomes a candidate.
 type keySearch struct {
 	keyQuery
-	// withFailure holds the IDs of the keys that pass the filter by failure, if the
-	// query has one.
-	withFailure sets.Set[string]
+	// withFailure holds the keys that pass the filter by failure, if the query has
+	// one.
+	withFailure sets.Set[controllerKey]
 
 	// rows holds the candidates for the page. They are in order only directly
 	// after trimRows.
@@ -111,7 +111,7 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 	matchesFilters := (s.controller == "" || s.controller == r.name) &&
 		(s.namespace == "" || s.namespace == k.name.Namespace) &&
 		(s.kind == "" || s.kind == k.Kind) &&
-		(s.failure == "" || s.withFailure.Has(r.keyID(k.name)))
+		(s.failure == "" || s.withFailure.Has(controllerKey{r, k.name}))
 	if !matchesFilters || !s.matchesText(k) {
 		return
 	}

@@ -25,8 +25,7 @@ type loadCache struct {
 	expires  time.Time // zero until the first Load is computed
 }
 
-// loadDocument returns a recent Load. A result is reused for minCacheTime, or
-// for costFactor times as long as it took to compute if that is longer.
+// loadDocument returns a recent Load. A result is reused for its cacheTime.
 func (d *Dashboard) loadDocument() dashapi.Load {
 	d.load.mu.Lock()
 	defer d.load.mu.Unlock()
@@ -38,7 +37,7 @@ func (d *Dashboard) loadDocument() dashapi.Load {
 
 	load := d.measureLoad(now)
 	d.load.document = load
-	d.load.expires = now.Add(max(minCacheTime, costFactor*time.Since(now)))
+	d.load.expires = now.Add(cacheTime(time.Since(now)))
 	return load
 }
 

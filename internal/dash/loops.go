@@ -85,8 +85,8 @@ func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 // which its loop began.
 func (r *recorder) slowedKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
-	for _, k := range r.snapshot().keys {
-		if r.isSlowed(&k, now) {
+	for _, k := range r.snapshot().notable {
+		if r.isSlowed(k, now) {
 			since[k.name] = k.loop.Since
 		}
 	}

@@ -305,8 +305,7 @@ func informerProblem(i *dashapi.Informer, controllers []dashapi.Controller) dash
 func (r *recorder) waitingKeys(now time.Time) []dashapi.Attention {
 	snap := r.snapshot()
 	var oldest *keyEntry
-	for i := range snap.keys {
-		k := &snap.keys[i]
+	for _, k := range snap.notable {
 		if k.State == waiting && (oldest == nil || k.Since.Before(oldest.Since)) {
 			oldest = k
 		}
@@ -357,10 +356,9 @@ func nameFirst[K any](keys []K, describe func(K) dashapi.Attention) []dashapi.At
 // seem to hang: see workqueue.Running.
 func (r *recorder) stuckKeys() []dashapi.Attention {
 	var found []*keyEntry
-	keys := r.snapshot().keys
-	for i := range keys {
-		if keys[i].Stuck {
-			found = append(found, &keys[i])
+	for _, k := range r.snapshot().notable {
+		if k.Stuck {
+			found = append(found, k)
 		}
 	}
 	return nameFirst(found, func(k *keyEntry) dashapi.Attention {

@@ -82,7 +82,7 @@ func (r *recorder) takeSample() sample {
 	} else {
 		// The last snapshot has the whole names and causes of the keys that were
 		// queued then. It must not keep them in memory until the next backlog.
-		r.invalidateSnapshot()
+		r.dropOutdatedSnapshot()
 	}
 
 	s.counts = r.totals(s.depth)

@@ -39,6 +39,11 @@ type controllerSnapshot struct {
 	keys []keyEntry
 	// keyIndex holds the index in keys of each of those keys.
 	keyIndex map[watch.Key]int
+	// notable holds those of keys that are running, stuck, waiting or slowed down. The
+	// overview looks for these several times a second, and they are usually few.
+	notable []*keyEntry
+	// failures holds those of keys that are failing.
+	failures []*similarFailures
 	// missing holds the keys whose reconciles have tried to read an object that is
 	// not in the cache, each with one such read. It is nil if the controller does
 	// not track reads.
@@ -69,13 +74,19 @@ type snapshotCache struct {
 	newest *controllerSnapshot // nil at first, and after invalidateSnapshot
 }
 
-// A snapshot is reused for minCacheTime, or for costFactor times as long as it
-// took to make if that is longer. So snapshots of a long queue take about 3% of
-// the time.
+// A result is reused for costFactor times as long as it took to make, within these
+// limits. So snapshots of a long queue take about 1% of the time. maxCacheTime
+// matters if the process is short of CPU, so that everything takes long.
 const (
 	minCacheTime = 100 * time.Millisecond
-	costFactor   = 30
+	maxCacheTime = 30 * time.Second
+	costFactor   = 100
 )
+
+// cacheTime returns for how long to reuse a result.
+func cacheTime(took time.Duration) time.Duration {
+	return min(max(minCacheTime, costFactor*took), maxCacheTime)
+}
 
 // snapshot returns a snapshot of the controller. It may be slightly old.
 func (r *recorder) snapshot() *controllerSnapshot {
@@ -83,13 +94,32 @@ func (r *recorder) snapshot() *controllerSnapshot {
 	defer r.snapshots.mu.Unlock()
 
 	now := time.Now()
-	cached := r.snapshots.newest
-	if cached != nil && now.Sub(cached.time) < max(minCacheTime, costFactor*cached.took) {
+	if cached := r.snapshots.newest; cached != nil && !cached.hasExpired(now) {
 		return cached
 	}
 
 	r.snapshots.newest = r.takeSnapshot(now)
 	return r.snapshots.newest
+}
+
+// hasExpired reports whether a snapshot is too old to be reused.
+func (s *controllerSnapshot) hasExpired(now time.Time) bool {
+	return now.Sub(s.time) >= cacheTime(s.took)
+}
+
+// dropOutdatedSnapshot is called while the queue is empty. It frees a snapshot that has
+// expired or has queued keys. Any other stays, because it may be costly to take again.
+func (r *recorder) dropOutdatedSnapshot() {
+	r.snapshots.mu.Lock()
+	defer r.snapshots.mu.Unlock()
+
+	cached := r.snapshots.newest
+	if cached == nil {
+		return
+	}
+	if cached.status.Keys.Queued > 0 || cached.hasExpired(time.Now()) {
+		r.snapshots.newest = nil
+	}
 }
 
 // takeSnapshot returns a new snapshot of the controller.
@@ -136,6 +166,7 @@ func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
 	addReplicas(doc, status.Replicas, now)
 	snap.addKeys(keys, &status)
 	r.addRuns(snap)
+	snap.failures = r.collectFailures(snap.keys)
 
 	snap.took = time.Since(now)
 	return snap
@@ -162,6 +193,11 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 		s.keys[i] = entry
 		s.keyIndex[k.Key] = i
 		countKey(&doc.Keys, &s.keys[i])
+
+		isActive := entry.State == running || entry.State == waiting
+		if isActive || entry.Stuck || entry.loop != nil {
+			s.notable = append(s.notable, &s.keys[i])
+		}
 
 		hasKnownWait := k.State == telemetry.Queued && !k.Since.IsZero()
 		if hasKnownWait && (doc.OldestQueued.IsZero() || k.Since.Before(doc.OldestQueued)) {
