@@ -1,8 +1,8 @@
 package main
 
 import (
+	"bytes"
 	"context"
-	_ "embed"
 	"errors"
 	"net/http"
 	"os"
@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,12 +21,19 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-var (
-	//go:embed crd.yaml
-	crd string
-	//go:embed rbac.yaml
-	rbac string
-)
+// loadConfig loads the CRD, and the roles with which Check compares each request.
+func loadConfig(s *harktest.Server) error {
+	for _, name := range []string{"account.yaml", "example.com_sites.yaml", "role.yaml"} {
+		manifest, err := os.ReadFile(filepath.Join("config", name))
+		if err != nil {
+			return err
+		}
+		if _, err := s.Load(bytes.NewReader(manifest)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func TestRun_survivesFaults(t *testing.T) {
 	if testing.Short() {
@@ -39,16 +45,16 @@ func TestRun_survivesFaults(t *testing.T) {
 	secret := &corev1.Secret{ObjectMeta: web}
 	harktest.Check(t, harktest.Scenario{
 		Setup: func(s *harktest.Server) error {
-			_, err := s.Load(strings.NewReader(crd + "---\n" + rbac))
-			return errors.Join(err, os.RemoveAll(zone), os.Mkdir(zone, 0o700))
+			return errors.Join(loadConfig(s), os.RemoveAll(zone), os.Mkdir(zone, 0o700))
 		},
 		Controller: func(ctx context.Context, config *rest.Config) error {
 			return run(ctx, config, []string{"shop"}, zone, http.NewServeMux(), http.NewServeMux())
 		},
+		User: "system:serviceaccount:site-operator:site-operator",
 		Steps: []harktest.Step{
 			harktest.CreateStep(site),
 			harktest.CreateStep(secret),
-			harktest.ChangeStep("scale to 3", site, func(s *Site) { s.Spec.Replicas = 3 }),
+			harktest.ChangeStep("scale to 1", site, func(s *Site) { s.Spec.Replicas = 1 }),
 			harktest.ChangeStep("change the Secret", secret, func(s *corev1.Secret) { s.StringData = map[string]string{"GREETING": "hi"} }),
 			harktest.DeleteStep(site),
 		},

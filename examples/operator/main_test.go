@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
@@ -20,23 +20,28 @@ import (
 func TestRun_servesASiteUntilItIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // in virtual time
 		// The story simulates the cluster's own controllers: Deployments get their Pods.
-		server := harktest.StartWith(t, harktest.Options{InMemory: true, Story: &harktest.StoryOptions{}})
-		for _, file := range []string{"crd.yaml", "rbac.yaml"} {
-			manifest, err := os.ReadFile(file)
-			must(t, err)
-			_, err = server.Load(bytes.NewReader(manifest))
-			must(t, err)
+		server := harktest.StartWith(t, harktest.Options{
+			Setup:    loadConfig,
+			InMemory: true,
+			Story:    &harktest.StoryOptions{},
+		})
+		ctx, zone := t.Context(), t.TempDir()
+		start := func() (public, admin *http.ServeMux) {
+			public, admin = http.NewServeMux(), http.NewServeMux()
+			go func() {
+				if err := run(ctx, server.Config(), []string{"shop", "blog"}, zone, public, admin); err != nil {
+					t.Error(err)
+				}
+			}()
+			time.Sleep(time.Minute)
+			return public, admin
 		}
-		ctx, zone, public, admin := t.Context(), t.TempDir(), http.NewServeMux(), http.NewServeMux()
-		go func() {
-			if err := run(ctx, server.Config(), []string{"shop", "blog"}, zone, public, admin); err != nil {
-				t.Error(err)
-			}
-		}()
+		public, admin := start()
+		_, standby := start()
 
 		web := metav1.ObjectMeta{Namespace: "shop", Name: "web"}
 		site := &Site{ObjectMeta: web, Spec: SiteSpec{Image: "nginx", Secret: "web"}}
-		want := func(reason string, pods, records int) {
+		want := func(reason string, pods, budgets, records int) {
 			t.Helper()
 			time.Sleep(time.Minute)
 			got := "gone"
@@ -45,21 +50,30 @@ func TestRun_servesASiteUntilItIsDeleted(t *testing.T) {
 			}
 			running, err := harktest.List[*corev1.Pod](server, "shop")
 			must(t, err)
+			kept, err := harktest.List[*policyv1.PodDisruptionBudget](server, "shop")
+			must(t, err)
 			files, err := os.ReadDir(zone)
 			must(t, err)
-			if got != reason || len(running) != pods || len(files) != records {
-				t.Fatalf("%s, %d pods, %d records; want %s, %d, %d", got, len(running), len(files), reason, pods, records)
+			if got != reason || len(running) != pods || len(kept) != budgets || len(files) != records {
+				t.Fatalf("%s, %d pods, %d budgets, %d records; want %s, %d, %d, %d",
+					got, len(running), len(kept), len(files), reason, pods, budgets, records)
 			}
 		}
 		must(t, server.Create(ctx, site))
-		want("SecretMissing", 0, 0)
+		want("SecretMissing", 0, 0, 0)
 		must(t, server.Create(ctx, &corev1.Secret{ObjectMeta: web}))
-		want("Available", 2, 1)
-		must(t, os.Remove(filepath.Join(zone, "web.shop")))
-		request(t, admin, "POST", "/refresh/shop/web", "")
-		want("Available", 2, 1)
+		want("Available", 2, 1, 1)
+
+		for _, replica := range []http.Handler{admin, standby, standby} {
+			must(t, os.Remove(filepath.Join(zone, "web.shop")))
+			request(t, replica, "POST", "/refresh/shop/web", "")
+			want("Available", 2, 1, 1)
+		}
+
+		must(t, server.Change(ctx, site, func() { site.Spec.Replicas = 1 }))
+		want("Available", 1, 0, 1)
 		must(t, server.Delete(ctx, site))
-		want("gone", 0, 0)
+		want("gone", 0, 0, 0)
 
 		request(t, public, "GET", "/readyz", "")
 		request(t, public, "GET", "/metrics", `controller_runtime_reconcile_errors_total{controller="site"} 0`)

@@ -2,35 +2,45 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	applyapps "k8s.io/client-go/applyconfigurations/apps/v1"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	applymeta "k8s.io/client-go/applyconfigurations/meta/v1"
+	applypolicy "k8s.io/client-go/applyconfigurations/policy/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/gocampus/hark"
 )
 
-// reconciler reads from Hark's cache, and writes with client-go.
+// +kubebuilder:rbac:groups=example.com,resources=sites,verbs=list;watch;patch
+// +kubebuilder:rbac:groups=example.com,resources=sites/status;sites/finalizers,verbs=update
+// +kubebuilder:rbac:groups=apps,resources=deployments,verbs=list;watch;create;patch
+// +kubebuilder:rbac:groups=policy,resources=poddisruptionbudgets,verbs=list;watch;create;patch;delete
+// +kubebuilder:rbac:groups="",resources=services,verbs=list;watch;create;patch
+// +kubebuilder:rbac:groups="",resources=secrets,verbs=list;watch
+// +kubebuilder:rbac:groups="",resources=events,verbs=create;patch
+
 type reconciler struct {
 	api    kubernetes.Interface
-	sites  siteClient
 	events record.EventRecorder
 	zone   string // the directory of the DNS records
 }
 
-// reconcile writes the Deployment, the Service and the DNS record of a Site,
-// and reports the progress in its Ready condition. site is never nil, because the
-// controller has a finalizer: a Site that is being deleted goes to cleanup.
+// reconcile writes the children and the DNS record of a Site, and reports the
+// progress in its Ready condition. site is never nil, because the controller has
+// a finalizer: a Site that is being deleted goes to cleanup.
 func (r reconciler) reconcile(
 	ctx context.Context, c *hark.Cache, k hark.Key, site *Site,
 ) (hark.Result, error) {
@@ -39,15 +49,23 @@ func (r reconciler) reconcile(
 	if apierrors.IsNotFound(err) {
 		// No retry is needed. Hark tracks the read, so the creation of the
 		// Secret triggers another reconcile.
-		err = r.setReady(ctx, site, metav1.ConditionFalse, "SecretMissing", err.Error())
+		err = r.setReady(ctx, c, site, metav1.ConditionFalse, "SecretMissing", err.Error())
 		return hark.Result{}, err
 	}
 	if err != nil {
 		return hark.Result{}, err
 	}
 
-	deployment, service, err := r.apply(ctx, site, secret)
+	// Apply sends a request only if the cached child differs.
+	deployment, err := hark.Apply[appsv1.Deployment](ctx, c, desiredDeployment(site, secret))
 	if err != nil {
+		return hark.Result{}, err
+	}
+	service, err := hark.Apply[corev1.Service](ctx, c, desiredService(site))
+	if err != nil {
+		return hark.Result{}, err
+	}
+	if err := r.reconcileBudget(ctx, c, site); err != nil {
 		return hark.Result{}, err
 	}
 	if err := os.WriteFile(r.recordPath(k), []byte(service.Spec.ClusterIP), 0o644); err != nil {
@@ -59,9 +77,27 @@ func (r reconciler) reconcile(
 	want := site.Spec.Replicas
 	message := fmt.Sprintf("%d of %d pods are ready", deployment.Status.ReadyReplicas, want)
 	if !isRolledOut(deployment, want) {
-		return hark.Result{}, r.setReady(ctx, site, metav1.ConditionFalse, "Progressing", message)
+		return hark.Result{}, r.setReady(ctx, c, site, metav1.ConditionFalse, "Progressing", message)
 	}
-	return hark.Result{}, r.setReady(ctx, site, metav1.ConditionTrue, "Available", message)
+	return hark.Result{}, r.setReady(ctx, c, site, metav1.ConditionTrue, "Available", message)
+}
+
+// reconcileBudget keeps a PodDisruptionBudget while a Site has several pods.
+func (r reconciler) reconcileBudget(ctx context.Context, c *hark.Cache, site *Site) error {
+	if site.Spec.Replicas > 1 {
+		_, err := hark.Apply[policyv1.PodDisruptionBudget](ctx, c, desiredBudget(site))
+		return err
+	}
+
+	// Only the Site's own children are deleted. The precondition protects one that
+	// was released or replaced after the cache saw it.
+	unwanted, err := hark.List[policyv1.PodDisruptionBudget](ctx, c, hark.ControlledBy(site))
+	budgets := r.api.PolicyV1().PodDisruptionBudgets(site.Namespace)
+	for _, budget := range unwanted {
+		unchanged := metav1.NewRVDeletionPrecondition(budget.ResourceVersion)
+		err = errors.Join(err, budgets.Delete(ctx, budget.Name, *unchanged))
+	}
+	return err
 }
 
 // isRolledOut reports whether d has exactly want pods, all up to date and ready.
@@ -74,7 +110,7 @@ func isRolledOut(d *appsv1.Deployment, want int32) bool {
 }
 
 // cleanup removes the DNS record of a Site that is being deleted. Hark then
-// removes the finalizer, and Kubernetes deletes the Deployment and the Service.
+// removes the finalizer, and Kubernetes deletes the children.
 // cleanup may be called twice, so it uses RemoveAll, which accepts a missing file.
 func (r reconciler) cleanup(
 	_ context.Context, c *hark.Cache, k hark.Key, _ *Site,
@@ -86,26 +122,6 @@ func (r reconciler) cleanup(
 // recordPath returns the file that stands for the DNS record of a Site.
 func (r reconciler) recordPath(k hark.Key) string {
 	return filepath.Join(r.zone, k.Name+"."+k.Namespace)
-}
-
-// apply writes the Deployment and the Service by server-side apply, and returns
-// them as the server has stored them.
-func (r reconciler) apply(
-	ctx context.Context, site *Site, secret *corev1.Secret,
-) (*appsv1.Deployment, *corev1.Service, error) {
-	// Force takes back the fields that somebody else has changed. Without it, such
-	// a change would make each reconcile fail with a conflict.
-	options := metav1.ApplyOptions{FieldManager: operatorName, Force: true}
-
-	deployments := r.api.AppsV1().Deployments(site.Namespace)
-	deployment, err := deployments.Apply(ctx, desiredDeployment(site, secret), options)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	services := r.api.CoreV1().Services(site.Namespace)
-	service, err := services.Apply(ctx, desiredService(site), options)
-	return deployment, service, err
 }
 
 func desiredDeployment(site *Site, secret *corev1.Secret) *applyapps.DeploymentApplyConfiguration {
@@ -126,39 +142,32 @@ func desiredDeployment(site *Site, secret *corev1.Secret) *applyapps.DeploymentA
 		WithTemplate(pod).
 		WithReplicas(site.Spec.Replicas).
 		WithSelector(applymeta.LabelSelector().WithMatchLabels(podLabels(site)))
-	return applyapps.Deployment(site.Name, site.Namespace).
-		WithOwnerReferences(controllerRef(site)).
-		WithSpec(spec)
+	return applyapps.Deployment(site.Name, site.Namespace).WithSpec(spec)
 }
 
 func desiredService(site *Site) *applycore.ServiceApplyConfiguration {
 	spec := applycore.ServiceSpec().
 		WithSelector(podLabels(site)).
 		WithPorts(applycore.ServicePort().WithPort(80))
-	return applycore.Service(site.Name, site.Namespace).
-		WithOwnerReferences(controllerRef(site)).
-		WithSpec(spec)
+	return applycore.Service(site.Name, site.Namespace).WithSpec(spec)
+}
+
+func desiredBudget(site *Site) *applypolicy.PodDisruptionBudgetApplyConfiguration {
+	spec := applypolicy.PodDisruptionBudgetSpec().
+		WithSelector(applymeta.LabelSelector().WithMatchLabels(podLabels(site))).
+		WithMinAvailable(intstr.FromInt32(1))
+	return applypolicy.PodDisruptionBudget(site.Name, site.Namespace).WithSpec(spec)
 }
 
 func podLabels(site *Site) map[string]string {
 	return map[string]string{"example.com/site": site.Name}
 }
 
-// controllerRef returns the owner reference by which hark.Owns and the garbage
-// collector find an object's Site.
-func controllerRef(site *Site) *applymeta.OwnerReferenceApplyConfiguration {
-	return applymeta.OwnerReference().
-		WithController(true).
-		WithAPIVersion(groupVersion.String()).
-		WithKind("Site").
-		WithName(site.Name).
-		WithUID(site.UID)
-}
-
 // setReady sets the Ready condition in site, which is this reconcile's own copy.
-// Only if that changes the condition does it write the status and send an Event.
+// If that changes the condition, it writes the status and sends an Event.
 func (r reconciler) setReady(
-	ctx context.Context, site *Site, status metav1.ConditionStatus, reason, message string,
+	ctx context.Context, c *hark.Cache, site *Site,
+	status metav1.ConditionStatus, reason, message string,
 ) error {
 	changed := meta.SetStatusCondition(&site.Status.Conditions, metav1.Condition{
 		Type:               "Ready",
@@ -167,14 +176,9 @@ func (r reconciler) setReady(
 		Message:            message,
 		ObservedGeneration: site.Generation,
 	})
-	if !changed {
-		return nil
+	err := hark.UpdateStatus(ctx, c, site)
+	if err == nil && changed {
+		r.events.Event(site, corev1.EventTypeNormal, reason, message)
 	}
-
-	_, err := r.sites.in(site.Namespace).UpdateStatus(ctx, site, metav1.UpdateOptions{})
-	if err != nil {
-		return err
-	}
-	r.events.Event(site, corev1.EventTypeNormal, reason, message)
-	return nil
+	return err
 }
