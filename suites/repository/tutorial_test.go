@@ -77,7 +77,9 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 	for i, block := range blocks {
 		switch header := fileHeader.FindStringSubmatch(block.text); {
 		case header != nil:
-			must(t, os.WriteFile(filepath.Join(dir, header[1]), []byte(block.text), 0o600))
+			file := filepath.Join(dir, header[1])
+			must(t, os.MkdirAll(filepath.Dir(file), 0o700))
+			must(t, os.WriteFile(file, []byte(block.text), 0o600))
 		case block.language == "go":
 			t.Fatalf("this code does not name its file:\n%s", block.text)
 		case block.language == "diff":
@@ -97,6 +99,28 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 
 			runCommands(t, workDir, block.text, output)
 			workDir = dir
+		}
+	}
+}
+
+// TestRecipes_generateTheOperator fails if a marker of examples/operator has changed
+// without its generated files. It brings those up to date.
+func TestRecipes_generateTheOperator(t *testing.T) {
+	enterRoot(t)
+	if !*buildRecipes {
+		t.Skip("compiles controller-gen: run make recipes")
+	}
+
+	const dir = "examples/operator"
+	before := map[string]string{}
+	for _, name := range []string{"config/example.com_sites.yaml", "config/role.yaml", "zz_generated.deepcopy.go"} {
+		before[name] = readFile(t, filepath.Join(dir, name))
+	}
+
+	runCommands(t, dir, "go generate", "")
+	for name, text := range before {
+		if readFile(t, filepath.Join(dir, name)) != text {
+			t.Errorf("%s was out of date: commit its new version", name)
 		}
 	}
 }
