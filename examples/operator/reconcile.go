@@ -56,6 +56,12 @@ func (r reconciler) reconcile(
 		return hark.Result{}, err
 	}
 
+	// The budget comes first, because scaling changes its status, which would make
+	// its deletion fail with a conflict.
+	if err := r.reconcileBudget(ctx, c, site); err != nil {
+		return hark.Result{}, err
+	}
+
 	// Apply sends a request only if the cached child differs.
 	deployment, err := hark.Apply[appsv1.Deployment](ctx, c, desiredDeployment(site, secret))
 	if err != nil {
@@ -63,9 +69,6 @@ func (r reconciler) reconcile(
 	}
 	service, err := hark.Apply[corev1.Service](ctx, c, desiredService(site))
 	if err != nil {
-		return hark.Result{}, err
-	}
-	if err := r.reconcileBudget(ctx, c, site); err != nil {
 		return hark.Result{}, err
 	}
 	if err := os.WriteFile(r.recordPath(k), []byte(service.Spec.ClusterIP), 0o644); err != nil {
