@@ -32,6 +32,7 @@ func TestWrites_repairOnlyWhatTheirOwnerControls(t *testing.T) {
 	runSmallSimulation(t, *seeds/2, "Apply or UpdateStatus is wrong", func(t *testing.T, r random) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
 		o := &operator{t: t, random: r, server: server, fieldManager: pick(r, "", "operator")}
+		o.selector = pick(r, "", "child")
 		o.start()
 		defer func() { o.stop() }()
 
@@ -66,6 +67,7 @@ type operator struct {
 	random       random
 	server       *harktest.Server
 	fieldManager string
+	selector     string // of the children; no stranger matches it
 
 	// These belong to the running process.
 	link *link
@@ -88,7 +90,7 @@ func (o *operator) start() {
 	m := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	c := hark.New(m, hark.Options[corev1.Pod]{
 		FieldManager: o.fieldManager,
-		Watches:      []hark.Watch{hark.Owns[corev1.ConfigMap]()},
+		Watches:      []hark.Watch{hark.Owns[corev1.ConfigMap]().WithLabelSelector(o.selector)},
 		Reconcile:    reconcilePod,
 	})
 
@@ -107,7 +109,8 @@ func reconcilePod(ctx context.Context, c *hark.Cache, k hark.Key, pod *corev1.Po
 		return hark.Result{}, nil
 	}
 
-	_, err := hark.Apply[corev1.ConfigMap](ctx, c, applycore.ConfigMap(k.Name, "").WithData(pod.Annotations))
+	child := applycore.ConfigMap(k.Name, "").WithLabels(map[string]string{"child": ""}).WithData(pod.Annotations)
+	_, err := hark.Apply[corev1.ConfigMap](ctx, c, child)
 	if err != nil && !errors.Is(err, hark.ErrNotOwned) {
 		return hark.Result{}, err
 	}
@@ -135,7 +138,6 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.writes++
 
 	name := path.Base(strings.TrimSuffix(request.URL.Path, "/status"))
 	oldParent, oldChild := o.stored(name)
@@ -152,6 +154,10 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 		o.t.Errorf("%s has lost another writer's status", name)
 	}
 
+	// Only a refused request can show a stranger that the cache lacks.
+	if err == nil && (response.StatusCode != http.StatusConflict || o.selector == "") {
+		o.writes++
+	}
 	if err == nil && o.losesResponse {
 		o.losesResponse = false
 		return nil, errors.Join(errCutOff, response.Body.Close())
