@@ -58,7 +58,7 @@ func testFamily(t *testing.T, o hark.ManagerOptions, test func(*family)) {
 		o.Logger = f.log.Logger()
 
 		// No event of a Secret queues the key, so only the end of its wait can.
-		secrets := hark.Watches(func(context.Context, *hark.Cache, *corev1.Secret) ([]hark.Key, error) { return nil, nil })
+		secrets := rig.Cached[corev1.Secret]()
 		f.controller = hark.New(f.ManagerWith(o), rig.Calling(new(rig.Lines), reconcile, secrets))
 		rig.Start(t, f.controller)
 		rig.Settle(time.Minute)

@@ -426,7 +426,7 @@ func TestPendingWrite_letsAReconcileFinishThatReadsItsOwnScale(t *testing.T) {
 
 		var runs atomic.Int32
 		rig.Start(t, hark.New(w.Manager(), hark.Options[corev1.ConfigMap]{
-			Watches: []hark.Watch{hark.Owns[appsv1.Deployment]()},
+			Watches: []hark.Watch{rig.Cached[appsv1.Deployment]()},
 			Reconcile: func(
 				ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap,
 			) (hark.Result, error) {

@@ -159,3 +159,8 @@ func Counting(calls *atomic.Int32) hark.Reconcile[corev1.ConfigMap] {
 
 // Idle holds the options of a controller that does nothing.
 var Idle = hark.Options[corev1.ConfigMap]{Reconcile: DoNothing}
+
+// Cached returns a Watch that makes a kind readable, but whose events queue no key.
+func Cached[T any]() hark.Watch {
+	return hark.Watches(func(context.Context, *hark.Cache, *T) ([]hark.Key, error) { return nil, nil })
+}
