@@ -20,6 +20,7 @@ import (
 
 	"github.com/gocampus/hark/e2e/bench/internal/apiserver"
 	"github.com/gocampus/hark/e2e/bench/internal/client"
+	"github.com/gocampus/hark/e2e/bench/internal/process"
 	"github.com/gocampus/hark/e2e/bench/internal/readme"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 	"github.com/gocampus/hark/e2e/bench/internal/rows"
@@ -72,6 +73,7 @@ func benchmark(args []string) error {
 		return err
 	}
 
+	fmt.Fprintln(os.Stderr, "#", describeMachine())
 	runner := &rows.Runner{
 		Program:      program,
 		Rounds:       o.rounds,
@@ -92,12 +94,17 @@ func benchmark(args []string) error {
 	return errors.Join(err, updateDoc(o, lines))
 }
 
+// describeMachine names what the figures depend on.
+func describeMachine() string {
+	return fmt.Sprintf("%s, %s/%s, %d CPUs (%s)",
+		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), process.CPUModel())
+}
+
 // updateDoc writes lines into the tables of the document o.doc. If that fails,
 // it prints the tables to standard error, because measuring again would take
 // long.
 func updateDoc(o *options, lines []report.Line) error {
-	text := fmt.Sprintf("%s, %s/%s, %d CPUs.\n\n%s",
-		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), report.Table(lines))
+	text := fmt.Sprintf("%s.\n\n%s", describeMachine(), report.Table(lines))
 
 	var err error
 	if o.keepOtherRows {

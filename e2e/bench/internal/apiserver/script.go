@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	corev1 "k8s.io/api/core/v1"
+	"google.golang.org/protobuf/encoding/protowire"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -18,16 +19,21 @@ import (
 )
 
 // Script is the whole history of a server: its first objects, and the steps in
-// which they change. Only generated pods can have steps.
+// which they change. Only generated pods and Apps can have steps.
 type Script struct {
 	Set   input.Set
 	Steps []Step
+
+	// HasOrdinaryList makes the server offer its first objects without streaming too.
+	HasOrdinaryList bool
+	// IsUncompressed makes it send streaming lists without gzip.
+	IsUncompressed bool
 }
 
-// Step changes the status of Count different pods, which input.Scatter chooses.
+// Step changes the status of Count different objects, which input.Scatter chooses.
 type Step struct {
 	Count int
-	// Deletes makes the step delete its pods.
+	// Deletes makes the step delete its objects.
 	Deletes bool
 	// IsMissed says that clients learn of the step from a list. Otherwise they
 	// get it from a watch.
@@ -54,7 +60,7 @@ func (c Cursor) AddTo(header http.Header) {
 type stage struct {
 	// version is the server's resourceVersion after the step.
 	version int
-	// list is the compressed streaming list. Only the start and the missed steps
+	// list is the streaming list. Only the start and the missed steps
 	// have one, so a program that lists at another time is noticed.
 	list [][]byte
 	// events has the events of a step that is not missed. Their versions are
@@ -74,7 +80,7 @@ func newServer(script Script) (*server, error) {
 		return nil, err
 	}
 
-	s := &server{kind: script.Set.Kind}
+	s := &server{kind: script.Set.Kind, isUncompressed: script.IsUncompressed}
 	version := firstVersion
 	encodeNext := func(o client.Object) []byte {
 		version++
@@ -88,14 +94,16 @@ func newServer(script Script) (*server, error) {
 		s.last = watch.Key(client.ObjectKeyFromObject(o))
 	}
 	s.stages = []stage{{version: version, list: s.encodeList(current, version)}}
+	if script.HasOrdinaryList {
+		s.ordinaryList = s.encodeOrdinaryList(current, version)
+	}
 
 	for _, step := range script.Steps {
 		var next stage
 		for _, n := range input.Scatter(step.Count, len(current), version) {
-			var pod corev1.Pod
-			utilruntime.Must(pod.Unmarshal(current[n]))
-			input.Change(&pod, version)
-			changed := encodeNext(&pod)
+			object := input.Decode(s.kind, current[n])
+			input.Change(object, version)
+			changed := encodeNext(object)
 
 			eventType := "MODIFIED"
 			current[n] = changed
@@ -124,6 +132,10 @@ func newServer(script Script) (*server, error) {
 func (s *server) encodeList(objects [][]byte, version int) (flushes [][]byte) {
 	zip := must.Get(gzip.NewWriterLevel(nil, gzip.BestSpeed))
 	compress := func(events []byte) []byte {
+		if s.isUncompressed {
+			return bytes.Clone(events)
+		}
+
 		var member bytes.Buffer
 		zip.Reset(&member)
 		must.Get(zip.Write(events))
@@ -141,4 +153,25 @@ func (s *server) encodeList(objects [][]byte, version int) (flushes [][]byte) {
 		flushes = append(flushes, compress(events))
 	}
 	return append(flushes, compress(s.bookmark(version)))
+}
+
+// encodeOrdinaryList returns the compressed response to a list of a built-in kind. It
+// is not divided into pages, because kube-apiserver ignores the limit of an informer's
+// first list.
+func (s *server) encodeOrdinaryList(objects [][]byte, version int) []byte {
+	const metadataField, itemsField = 1, 2
+	var list []byte
+	appendField := func(number protowire.Number, value []byte) {
+		list = protowire.AppendBytes(protowire.AppendTag(list, number, protowire.BytesType), value)
+	}
+	appendField(metadataField, must.Get((&metav1.ListMeta{ResourceVersion: strconv.Itoa(version)}).Marshal()))
+	for _, object := range objects {
+		appendField(itemsField, object)
+	}
+
+	var compressed bytes.Buffer
+	zip := must.Get(gzip.NewWriterLevel(&compressed, gzip.BestSpeed))
+	must.Get(zip.Write(s.envelope(s.kind.GVK.Kind+"List", list)))
+	utilruntime.Must(zip.Close())
+	return compressed.Bytes()
 }

@@ -81,6 +81,9 @@ type server struct {
 	kind   kube.Kind
 	last   watch.Key // see Endpoint
 	stages []stage   // by Cursor.Steps
+
+	ordinaryList   []byte // nil without Script.HasOrdinaryList
+	isUncompressed bool   // see Script
 }
 
 // pathOf returns the path of all objects of a kind.
@@ -124,8 +127,22 @@ func discover(w http.ResponseWriter, r *http.Request, kind kube.Kind) {
 	_ = json.NewEncoder(w).Encode(document) // the client reports a missing answer
 }
 
-// serve answers a streaming list or a watch, and keeps it open until its timeout.
+// serve answers a list or a watch.
 func (s *server) serve(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case r.URL.Query().Has("watch"):
+		s.serveWatch(w, r)
+	case s.ordinaryList == nil:
+		refuse(w, r)
+	default:
+		w.Header().Set("Content-Type", runtime.ContentTypeProtobuf)
+		w.Header().Set("Content-Encoding", "gzip")
+		_, _ = w.Write(s.ordinaryList) // the client reports a broken response
+	}
+}
+
+// serveWatch answers a streaming list or a watch, and keeps it open until its timeout.
+func (s *server) serveWatch(w http.ResponseWriter, r *http.Request) {
 	var cursor Cursor
 	if err := json.Unmarshal([]byte(r.Header.Get(cursorHeader)), &cursor); err != nil {
 		refuse(w, r)
@@ -151,7 +168,9 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) {
 	unseen := stage.version - version
 	switch {
 	case isList && stage.list != nil:
-		w.Header().Set("Content-Encoding", "gzip")
+		if !s.isUncompressed {
+			w.Header().Set("Content-Encoding", "gzip")
+		}
 		send(ctx, w, stage.list, math.Inf(1))
 	case !isList && unseen <= len(stage.events):
 		send(ctx, w, stage.events[len(stage.events)-unseen:], cursor.Rate)
@@ -192,14 +211,17 @@ func (s *server) encodeWatchEvent(eventType string, object []byte) []byte {
 		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", eventType, object)
 	}
 
-	// In protobuf, an object travels in an envelope: a magic prefix, and a
-	// runtime.Unknown that names its kind.
-	version, kind := s.kind.GVK.ToAPIVersionAndKind()
-	u := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: version, Kind: kind}, Raw: object}
-	envelope := append([]byte("k8s\x00"), must.Get(u.Marshal())...)
+	envelope := s.envelope(s.kind.GVK.Kind, object)
 	e := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope}}
 	frame := must.Get(e.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
+}
+
+// envelope returns an object or a list as it travels in protobuf: after a magic prefix,
+// and within a runtime.Unknown that names its kind.
+func (s *server) envelope(kind string, raw []byte) []byte {
+	named := runtime.TypeMeta{APIVersion: s.kind.GVK.GroupVersion().String(), Kind: kind}
+	return append([]byte("k8s\x00"), must.Get((&runtime.Unknown{TypeMeta: named, Raw: raw}).Marshal())...)
 }
 
 // bookmark returns the bookmark that ends the initial events.

@@ -13,11 +13,13 @@
 //
 //	+siblings      all: the worker also lists the pods of the same node
 //	+unstreamed    all: the server seems to have no streaming lists
+//	+uncompressed  all: responses are not compressed
 //	+busy          all: with Job.SteadyFor, the cluster is busy instead of calm
 //	+gcoff         all: GOGC=off
 //	+memlimit=N    all: GOMEMLIMIT is N MiB; this must come last
 //	+hark          client-go, manager: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
+//	+handwritten   client-go: with +strip, do so by a function of its own
 //	+unwrapped     client-go: with +hark, leave out WrapConfig
 //	+index         client-go: index pods by node
 //	+keep          client-go: a handler keeps the latest version of each pod
@@ -66,9 +68,15 @@ type Job struct {
 
 	// Updates is the number of objects that the benchmark updates; 0 means none.
 	Updates int
+	// Rate is how many of these updates the replay server sends in a second. It is 0
+	// for a real server, which sends them as fast as it can.
+	Rate float64
 	// Missed is the number of objects that change while the side has no watch.
 	// If it is 0, there is no relist.
 	Missed int
+	// MeasuresPause makes the side measure RelistPause. The reads for that distort
+	// RelistCPU.
+	MeasuresPause bool
 	// SteadyFor is how long the side handles updates at an everyday rate, instead
 	// of any other work. It must be well below BusyPeriod.
 	SteadyFor time.Duration
@@ -146,6 +154,7 @@ const (
 	// These are measured with Job.Missed.
 	RelistedRSS = "relisted rss" // the peak of the process so far
 	RelistPause = "relist pause" // the longest Get during the relist
+	RelistCPU   = "relist cpu"   // per object
 
 	// SteadyCPU is the CPU time per second of Job.SteadyFor.
 	SteadyCPU = "steady cpu"

@@ -82,7 +82,11 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 // ask for.
 func (j *Job) configureInformer(informer cache.SharedIndexInformer) error {
 	if j.has("+strip") {
-		if err := informer.SetTransform(runtimecache.TransformStripManagedFields()); err != nil {
+		strip := runtimecache.TransformStripManagedFields()
+		if j.has("+handwritten") {
+			strip = stripManagedFields
+		}
+		if err := informer.SetTransform(strip); err != nil {
 			return err
 		}
 	}
@@ -99,6 +103,15 @@ func (j *Job) configureInformer(informer cache.SharedIndexInformer) error {
 		return []string{object.(*corev1.Pod).Spec.NodeName}, nil
 	}
 	return informer.AddIndexers(cache.Indexers{nodeIndex: byNode})
+}
+
+// stripManagedFields is the transform that most programs on client-go have. Unlike with
+// that of controller-runtime, Hark has to check what it does.
+func stripManagedFields(object any) (any, error) {
+	if accessor, ok := object.(metav1.Object); ok {
+		accessor.SetManagedFields(nil)
+	}
+	return object, nil
 }
 
 // clientGoReconcile returns the worker's function. It reads typed pods through

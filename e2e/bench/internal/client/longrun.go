@@ -27,27 +27,42 @@ func (s *session) measureRelist(result Result) error {
 		return err
 	}
 	expiredAt := time.Now()
+	began := process.CPUTime()
 
+	if s.job.MeasuresPause {
+		result[RelistPause] = s.longestGetDuring(s.awaitRelist).Seconds()
+	} else {
+		s.awaitRelist()
+	}
+	process.WaitUntilIdle()
+
+	result[RelistCPU] = (process.CPUTime() - began).Seconds() / float64(s.job.Set.Count)
+	result[RelistedRSS] = process.PeakRSS()
+	if s.timeline == nil {
+		return nil
+	}
+	return s.timeline.save(filepath.Join(s.job.Timelines, s.job.Side+".json"), expiredAt)
+}
+
+// awaitRelist returns when the side has finished its work for a relist.
+func (s *session) awaitRelist() {
+	<-s.handledLast
+	time.Sleep(2 * time.Second) // the last change need not be the end of the relist
+}
+
+// longestGetDuring keeps getting an object until await returns.
+func (s *session) longestGetDuring(await func()) (longest time.Duration) {
 	// A pause is underestimated by up to this period.
 	const period = 5 * time.Millisecond
-	var longest time.Duration
 	stopReading := repeat(period, func() {
 		began := time.Now()
 		utilruntime.Must(s.getLast())
 		longest = max(longest, time.Since(began))
 	})
 
-	<-s.handledLast
-	time.Sleep(2 * time.Second) // the last change need not be the end of the relist
+	await()
 	stopReading()
-	process.WaitUntilIdle()
-
-	result[RelistPause] = longest.Seconds()
-	result[RelistedRSS] = process.PeakRSS()
-	if s.timeline == nil {
-		return nil
-	}
-	return s.timeline.save(filepath.Join(s.job.Timelines, s.job.Side+".json"), expiredAt)
+	return longest
 }
 
 // How often each pod changes in a calm cluster, and in a busy one.

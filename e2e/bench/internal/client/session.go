@@ -120,6 +120,7 @@ func (j *Job) measure() (Result, error) {
 		return nil, err
 	}
 	config.QPS = -1 // no client-side rate limit
+	config.DisableCompression = j.has("+uncompressed")
 
 	s := &session{job: j, handledAll: make(chan struct{}, 1), handledLast: make(chan struct{}, 1)}
 	s.watches.NoStreaming = j.has("+unstreamed")
@@ -199,13 +200,11 @@ func (s *session) measureSync(config *rest.Config, result Result) error {
 // to result.
 func (s *session) measureUpdates(result Result) error {
 	began := process.CPUTime()
-	if s.job.BarrierURL == "" {
-		// A side that runs alone has the replay server. It is asked for about the
-		// highest rate that a real one reaches.
-		s.watches.Play(2000)
-	}
 	if err := s.meetOtherSides(); err != nil {
 		return err
+	}
+	if s.job.Rate > 0 {
+		s.watches.Play(s.job.Rate)
 	}
 
 	<-s.handledLast

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -153,6 +154,17 @@ func Encode(o client.Object) []byte {
 		return must.Get(message.Marshal())
 	}
 	return must.Get(json.Marshal(o))
+}
+
+// Decode undoes Encode, and panics for any other input.
+func Decode(kind kube.Kind, encoded []byte) client.Object {
+	o := New(kind)
+	if message, ok := o.(interface{ Unmarshal([]byte) error }); ok {
+		utilruntime.Must(message.Unmarshal(encoded))
+	} else {
+		utilruntime.Must(json.Unmarshal(encoded, o))
+	}
+	return o
 }
 
 // Scatter returns the positions of count different objects among total, in a

@@ -23,6 +23,18 @@ func CPUTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
+// CPUModel returns the name of the processor. It is known only on Linux.
+func CPUModel() string {
+	// The line looks like "model name	: AMD EPYC".
+	info, _ := os.ReadFile("/proc/cpuinfo")
+	for line := range strings.Lines(string(info)) {
+		if label, model, _ := strings.Cut(line, ":"); strings.TrimSpace(label) == "model name" {
+			return strings.TrimSpace(model)
+		}
+	}
+	return "unknown model"
+}
+
 // LiveHeap runs the garbage collector, and returns the bytes of heap that are
 // still in use.
 func LiveHeap() float64 {

@@ -45,6 +45,8 @@ func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s), tunedCalmGroup(s),
+		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), textGroup(s),
+		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),

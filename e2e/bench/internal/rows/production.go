@@ -75,9 +75,13 @@ func largeGroup(s Scale) Group {
 	}
 	start := value{client.SyncCPU, fmt.Sprintf("CPU per pod at the start, with %d pods", pods.Count)}
 
+	job := client.Job{
+		Set: pods, Updates: pods.Count / 10, Rate: highestRate, Missed: pods.Count / 10, MeasuresPause: true,
+	}
+
 	return Group{
 		Name:      "large",
-		job:       client.Job{Set: pods, Updates: pods.Count / 10, Missed: pods.Count / 10},
+		job:       job,
 		measure:   (*Runner).measureReplay,
 		isCharted: true,
 		rows: []row{
@@ -119,9 +123,13 @@ func steadyGroup(s Scale) Group {
 // and shows what that costs at the start. Each limit is about twice the heap at
 // rest, which is the least that client-go needs for a relist.
 func tunedPeakGroup(s Scale) Group {
-	peer := listers.withMemoryLimit(3400)
-	ours := harkListers.withMemoryLimit(370)
-	return largeGroup(s).tuned("tuned-peak", peer, ours, "listers-large-rss", "listers-large-start")
+	large := largeGroup(s)
+	g := large.tuned("tuned-peak", listers.withMemoryLimit(3400), harkListers.withMemoryLimit(370),
+		"listers-large-rss", "listers-large-start")
+	operators := large.tuned(g.Name, operator.withMemoryLimit(3600), harkOperator.withMemoryLimit(450),
+		"harkctrl-large-rss", "harkctrl-large-start")
+	g.rows = append(g.rows, operators.rows...)
+	return g
 }
 
 // tunedCalmGroup repeats the calm cluster of steadyGroup without Go's periodic

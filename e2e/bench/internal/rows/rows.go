@@ -99,10 +99,12 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 			g.job.Timelines = r.Timelines
 		}
 
+		began := time.Now()
 		measured, err := g.measure(r, ctx, g.sides(), g.job)
 		if ctx.Err() != nil {
 			return all, context.Cause(ctx)
 		}
+		fmt.Fprintf(r.Log, "# the group %s took %v\n", g.Name, time.Since(began).Round(time.Second))
 		if err != nil {
 			err = fmt.Errorf("%s: %w", g.Name, err)
 			errs = append(errs, err)

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,7 +64,15 @@ func (s samples) add(side string, result client.Result) {
 func (r *Runner) measureReplay(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {
-	server, stop, err := apiserver.Start(ctx, r.Program, apiserver.Script{Set: job.Set, Steps: stepsOf(job)})
+	hasSide := func(variant string) bool {
+		return slices.ContainsFunc(sides, func(side string) bool { return strings.Contains(side, variant) })
+	}
+	server, stop, err := apiserver.Start(ctx, r.Program, apiserver.Script{
+		Set:             job.Set,
+		Steps:           stepsOf(job),
+		HasOrdinaryList: hasSide("+unstreamed"),
+		IsUncompressed:  hasSide("+uncompressed"),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +81,7 @@ func (r *Runner) measureReplay(
 	job.Last = server.Last
 
 	// These sides are almost idle for minutes, so they can share the machine.
-	if job.SteadyFor > 0 {
+	if job.SteadyFor > 0 || job.Rate == slowRate {
 		return r.runRoundsTogether(ctx, sides, job, func(apiserver.Step) error { return nil })
 	}
 	return r.runAlternatingRounds(ctx, sides, job)
