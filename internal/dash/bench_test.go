@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/dash"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/cputime"
-	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
@@ -28,13 +26,13 @@ import (
 )
 
 // BenchmarkOverview_ofFailingKeys asks for the overview once a second, as the page
-// does. It reports the share of a core that this takes, and the heap that it adds.
-// The dashboard reuses its results for a while, so run it with -benchtime 60x.
+// does. It reports the share of a core that this takes, with the garbage collector.
+// The dashboard reuses its results for a while, so run it with -benchtime 90x.
 func BenchmarkOverview_ofFailingKeys(b *testing.B) {
 	for _, keys := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
 			board := failAll(b, keys)
-			heap := heaptest.Live()
+			b.ReportAllocs()
 
 			began, cpu := time.Now(), cputime.Used()
 			for b.Loop() {
@@ -44,8 +42,6 @@ func BenchmarkOverview_ofFailingKeys(b *testing.B) {
 			}
 
 			b.ReportMetric(100*float64(cputime.Used()-cpu)/float64(time.Since(began)), "%core")
-			b.ReportMetric(float64(heaptest.Live()-heap)/(1<<20), "MiB")
-			runtime.KeepAlive(board)
 		})
 	}
 }
