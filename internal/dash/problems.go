@@ -62,7 +62,7 @@ func findProblems(
 		loops := r.describeLoop("loop", r.slowedKeys(s.Time), s.Time)
 		problems = slices.Concat(problems, workProblems, loops, r.fightingKeys())
 		notices = slices.Concat(notices,
-			r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects())
+			r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects(), r.oldSnapshot(s.Time))
 	}
 
 	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
@@ -364,4 +364,14 @@ func (r *recorder) stuckKeys() []dashapi.Attention {
 	return nameFirst(found, func(k *keyEntry) dashapi.Attention {
 		return dashapi.Attention{Code: stuck, Key: r.keyID(k.name), Since: k.Since}
 	})
+}
+
+// oldSnapshot returns a notice if the controller's snapshot is so old that it must not
+// pass for current.
+func (r *recorder) oldSnapshot(now time.Time) []dashapi.Attention {
+	taken := r.snapshot().time
+	if now.Sub(taken) < settleTime {
+		return nil
+	}
+	return []dashapi.Attention{{Code: "old-keys", Controllers: []string{r.name}, Since: taken}}
 }

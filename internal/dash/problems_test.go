@@ -2,6 +2,8 @@ package dash
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -26,4 +28,21 @@ func TestOverrunHandlers_namesAControllerOnceForEachInformer(t *testing.T) {
 	if diff := cmp.Diff(want, overrunHandlers(status)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+}
+
+func TestOldSnapshot_saysSinceWhenACostlySnapshotIsShown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(Options{}).addController("many", &many{})
+		taken := time.Now()
+		r.snapshot().took = time.Second
+
+		for _, want := range [][]dashapi.Attention{
+			nil, {{Code: "old-keys", Controllers: []string{"many"}, Since: taken}}, nil,
+		} {
+			if diff := cmp.Diff(want, r.oldSnapshot(time.Now())); diff != "" {
+				t.Errorf("after %v (-want +got):\n%s", time.Since(taken), diff)
+			}
+			time.Sleep(maxCacheTime / 2)
+		}
+	})
 }

@@ -173,6 +173,8 @@ function explain(alert, state) {
         why: t('runsOftenWhy'),
         to: keyPage,
       };
+    case 'old-keys':
+      return { heading: t('oldKeys', values), why: t('oldKeysWhy'), to: link('keys') };
     case 'undecodable':
       // The error names the object, so it is not truncated.
       return { heading: t('informerIs', values), why: alert.error, to: informersPage };

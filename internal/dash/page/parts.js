@@ -90,6 +90,7 @@ const shapes = {
   backlog: 'M3 4.5h10M3 8h10M3 11.5h10',
   'all-busy': hourglass,
   slow: hourglass,
+  'old-keys': hourglass,
   starting: download,
   'not-elected': pause,
   'taking-over': arrow,

@@ -330,6 +330,11 @@ const texts = {
     '{key} was reconciled {n} times in the last minute',
     '{key} 在最近一分钟调谐了 {n} 次',
   ],
+  oldKeys: ['The keys of {controllers} are not current', '{controllers} 的键不是最新状态'],
+  oldKeysWhy: [
+    'Reading them takes long, so they are renewed only every few seconds, and at least every 30.',
+    '读取它们很耗时，所以每隔几秒才更新一次，最长间隔 30 秒。',
+  ],
   runsOftenWhy: [
     'Look for a short RequeueAfter, or a watched object that keeps changing.',
     '请检查 RequeueAfter 是否太短，或者监听的对象是否在不停变化。',

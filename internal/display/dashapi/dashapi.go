@@ -149,6 +149,7 @@ type Attention struct {
 	//   - all-busy, slow, catching-up, backlog, missing-object
 	//   - looping, or changing if it is not known whose writes cause the runs
 	//   - frequent, for a key with very many Runs in the last minute
+	//   - old-keys, if the states of a controller's keys are those at Since
 	Code string `json:"code"`
 
 	// Unobserved lists some of the controllers for the code "unobserved", those

@@ -140,6 +140,9 @@ var (
 	NoticeFrequent = message(
 		"{key} was reconciled {runs} times in the last minute",
 		"{key} 在最近一分钟调谐了 {runs} 次")
+	NoticeOldKeys = message(
+		"{controllers}: the states of its keys are not current, because reading them takes long",
+		"{controllers}：读取各个键的状态很耗时，所以显示的不是最新状态")
 	NoticeMissingObjects = message(
 		"{controllers}: {keys} keys tried to read an object that is not in the cache, such as {object}",
 		"{controllers}：{keys} 个 key 读取的对象不在缓存中，例如 {object}")

@@ -132,6 +132,7 @@ var headlines = map[string]text.Message{
 	"looping":        text.NoticeLooping,
 	"changing":       text.NoticeChanging,
 	"frequent":       text.NoticeFrequent,
+	"old-keys":       text.NoticeOldKeys,
 }
 
 // headlinesOfOneKey holds texts that name a key instead of counting keys. They
