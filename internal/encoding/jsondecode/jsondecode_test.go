@@ -149,7 +149,7 @@ func oddTypes() (types []reflect.Type) {
 		struct{ a int }{},
 		struct {
 			Inner
-			Other
+			Other //nolint:govet // The conflict of names is what is tested.
 		}{},
 		struct {
 			Other

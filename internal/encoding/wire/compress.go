@@ -23,6 +23,8 @@ func compress(buffer, data []byte) (compressed []byte, ok bool) {
 	if len(data) < minCompress {
 		return buffer, false
 	}
+
+	//nolint:staticcheck // Its successor is another module, whereas Prometheus' client requires this one anyway.
 	compressed = s2.Encode(buffer[:cap(buffer)], data)
 	return compressed, len(compressed) <= len(data)*3/4
 }
