@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -55,13 +56,13 @@ func (s *Status) IsStoredIn(cached *wire.Object) bool {
 	}
 	want, _ := s.object.Object["status"].(map[string]any)
 
-	// A custom resource begins without a status, which looks just like a status with
-	// zero values once it is decoded.
+	// A custom resource may lack its status, or some fields of it. Once it is decoded,
+	// they look just like zero values, but kubectl and other readers see the difference.
 	if len(want) > 0 && cached.Encoding() == wire.JSON {
 		untyped, err := codec.As[struct {
-			Status *struct{} `json:"status"`
+			Status any `json:"status"`
 		}](cached)
-		if err != nil || untyped.Status == nil {
+		if err != nil || !hasFields(untyped.Status, want) {
 			return false
 		}
 	}
@@ -74,6 +75,28 @@ func (s *Status) IsStoredIn(cached *wire.Object) bool {
 	}
 	fields, err := fieldsOf(typed)
 	return err == nil && reflect.DeepEqual(fields["status"], s.object.Object["status"])
+}
+
+// hasFields reports whether stored has a value wherever want has one, at any depth.
+// A null in want needs none, because the server drops it.
+func hasFields(stored, want any) bool {
+	switch want := want.(type) {
+	case nil:
+		return true
+	case map[string]any:
+		fields, _ := stored.(map[string]any)
+		for name, field := range want {
+			if !hasFields(fields[name], field) {
+				return false
+			}
+		}
+	case []any:
+		items, _ := stored.([]any)
+		if !slices.EqualFunc(items, want, hasFields) {
+			return false
+		}
+	}
+	return stored != nil
 }
 
 // UpdateStatus replaces the status of exactly the version of the object that s was

@@ -83,6 +83,26 @@ func TestUpdateStatus_writesEachDifferenceOnce(t *testing.T) {
 	})
 }
 
+// Such a status comes from a default in the CRD, from another controller, or from a
+// version of the operator that did not have the field.
+func TestUpdateStatus_writesAZeroValueThatTheStoredStatusLacks(t *testing.T) {
+	testGadget(t, func(t *testing.T, w rig.Rig, c *hark.Cache, _ *gadget) {
+		stored := newGadget()
+		rig.Must(t, w.Get(t.Context(), stored))
+		stored.Object["status"] = map[string]any{}
+		rig.Must(t, w.UpdateStatus(t.Context(), stored))
+		rig.Settle(time.Second)
+
+		g, err := hark.Get[gadget](t.Context(), c, rig.KeyA)
+		rig.Must(t, err)
+		for range 2 {
+			rig.Must(t, hark.UpdateStatus(t.Context(), c, g))
+		}
+		rig.WantEqual[any](t, statusOnServer(t, w), map[string]any{"ready": false})
+		rig.WantEqual(t, updates(w), 1)
+	})
+}
+
 func TestUpdateStatus_leavesANewerObjectOfTheSameNameAlone(t *testing.T) {
 	for _, pause := range []time.Duration{0, time.Hour} {
 		testGadget(t, func(t *testing.T, w rig.Rig, c *hark.Cache, g *gadget) {
