@@ -61,8 +61,9 @@ type Scenario struct {
 	//
 	// Check follows the API server's rules. For example, a server-side apply that
 	// creates an object needs both patch and create. A controller that writes roles or
-	// bindings must hold what it grants, or have escalate or bind. There are three
-	// limits:
+	// bindings must hold what it grants, or have escalate or bind. A streaming list
+	// needs list besides watch, because informers fall back to a list on servers that
+	// cannot stream. There are three limits:
 	//
 	//   - The server has none of the default roles. Unless you load them, view, edit,
 	//     admin and cluster-admin allow everything, and the others allow nothing.

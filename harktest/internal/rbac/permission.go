@@ -54,6 +54,14 @@ func NeededFor(request *http.Request, code int) []Permission {
 		}
 	}
 
+	// Informers send a list instead of a streaming list if that fails, or if the server
+	// has the feature turned off. A test may see neither case.
+	if p.Verb == "watch" && request.URL.Query().Get("sendInitialEvents") == "true" {
+		list := p
+		list.Verb = "list"
+		return []Permission{p, list}
+	}
+
 	// An apply or an update that creates the object needs both verbs.
 	if code == http.StatusCreated && p.Verb != "create" {
 		create := p

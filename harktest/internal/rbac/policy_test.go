@@ -19,6 +19,8 @@ metadata: {namespace: ops, name: own}
 rules:
   - {apiGroups: [""], resources: [secrets], verbs: [get, list, create], resourceNames: [tls]}
   - {apiGroups: [""], resources: [namespaces, pods], verbs: [get, patch]}
+  - {apiGroups: [""], resources: [events, services], verbs: [watch]}
+  - {apiGroups: [""], resources: [events], verbs: [list]}
 
 kind: RoleBinding
 metadata: {namespace: ops, name: own}
@@ -95,6 +97,9 @@ func TestPolicy_allowsWhatTheServerWould(t *testing.T) {
 		"PUT /apis/apps/v1/namespaces/shop/deployments/a":             false,
 		"GET /api/v1/namespaces/blog/pods?watch=1":                    true,
 		"GET /api/v1/pods?watch=1":                                    false,
+		"GET " + ops + "/services?watch=1":                            true,
+		"GET " + ops + "/services?watch=1&sendInitialEvents=true":     false,
+		"GET " + ops + "/events?watch=1&sendInitialEvents=true":       true,
 		"GET /apis/apps/v1":                                           true,
 		"POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews": true,
 		"POST /apis/authorization.k8s.io/v1/subjectaccessreviews":     false,
