@@ -38,6 +38,18 @@ func TestInformer_logsThatItIsHarksAndWhetherItShowsWrites(t *testing.T) {
 	}
 }
 
+// client-go tells the user that a Reflector without streaming lists is wrong in
+// production. That is not true of the one that Hark keeps for watch error handlers.
+func TestNewSharedIndexInformer_logsNothingAboutItsDummyReflector(t *testing.T) {
+	var text strings.Builder
+	log := funcr.New(func(_, line string) { text.WriteString(line) }, funcr.Options{Verbosity: 2})
+	defer klog.CaptureState().Restore()
+	klog.SetLoggerWithOptions(log, klog.ContextualLogger(true))
+
+	clientgo.NewSharedIndexInformer(&cache.ListWatch{}, &corev1.Pod{}, 0, nil)
+	rig.WantEqual(t, strings.Count(text.String(), "doesn't support WatchList"), 0)
+}
+
 // startAndExpectLog checks how the value of readYourWrites begins.
 func startAndExpectLog(w *contract.World, want string) {
 	var lines contract.Record

@@ -19,7 +19,9 @@ import (
 // newDummyReflector returns the Reflector for an informer. description may be "".
 func newDummyReflector(i *SharedIndexInformer, description string) *cache.Reflector {
 	store := cache.NewStore(cache.MetaNamespaceKeyFunc)
-	options := cache.ReflectorOptions{Name: "hark", TypeDescription: description}
+
+	// Its log would claim that the program's client does not support streaming lists.
+	options := cache.ReflectorOptions{Name: "hark", TypeDescription: description, Logger: &klog.Logger{}}
 	return cache.NewReflectorWithOptions(emptySource{i}, i.example, store, options)
 }
 
