@@ -31,8 +31,8 @@ var ErrNotOwned = apply.ErrNotOwned
 //
 // Apply never adopts an object. If one of that name exists, and has another controller
 // or none, the error wraps ErrNotOwned. The owner is then requeued when that object
-// changes or goes, and once a minute while the cache does not show it. Other errors are those of Get, or the
-// server's. The controller needs the permissions create and patch. See
+// changes or goes, and once a minute while the cache does not show it. Other errors are
+// those of Get, or the server's. The controller needs the permissions create and patch. See
 // https://github.com/gocampus/hark/blob/main/docs/guide/writes.md.
 func Apply[T any](ctx context.Context, c *Cache, config runtime.ApplyConfiguration) (*T, error) {
 	return manager.Apply[T](ctx, c.unwrap(), config)
