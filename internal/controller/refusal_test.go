@@ -152,6 +152,12 @@ func TestIgnoredRefusal_countsForAControllerThatHasNotStarted(t *testing.T) {
 func TestIgnoredRefusal_isAcceptedIfThatControllerNeverStarts(t *testing.T) {
 	forEachFinalCallback(t, func(t *testing.T, s *swallowing) {
 		s.readFromAnother()
+
+		// The first read starts the five minutes. If it were the key's, they would end
+		// together with the key's longest wait, and each could cause a run.
+		rig.WantEqual(t, errors.Is(s.list(t.Context(), nil), hark.ErrNotSynced), true)
+		rig.Settle(time.Second)
+
 		s.start(t)
 		s.trigger()
 		rig.Settle(10 * time.Minute)
