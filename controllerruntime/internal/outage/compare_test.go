@@ -19,6 +19,10 @@ type cell struct {
 // field is a regular expression, and each entry needs a reason that a user would
 // accept.
 var tolerated = []struct{ shape, event, side, figure string }{
+	// After a long outage the Lease looks vacant, so a standby brings its caches up to
+	// date in order to take it. The peer would lead with whatever it has.
+	{"standby", "start.*|refused-(30s|5m.*|10m)|reset-30s|black-hole|lease-500", "hark.Manager", "lists|reads|KiB"},
+
 	// The peer never notices the restore, and keeps its wrong caches.
 	{".*", "restore,(refused|closed|timeout|black-hole)", ".*", "lists|reads|KiB"},
 

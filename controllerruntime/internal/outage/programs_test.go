@@ -39,6 +39,7 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
 )
 
 // side is the library on which the program is built.
@@ -338,7 +339,11 @@ func (w *world) startManager(ctx context.Context, running *sync.WaitGroup) gette
 	running.Go(func() { w.keepWriting(ctx, api) })
 
 	options := hark.ManagerOptions{Logger: slog.New(logr.ToSlogHandler(logger))}
-	running.Go(func() { w.keepHarksLease(ctx, client, options.Logger) })
+	if w.isStandby {
+		options.Replicas = must.Get(replicas.New(client, replicas.Options{Namespace: "default", Name: "leader"}))
+	} else {
+		running.Go(func() { w.keepHarksLease(ctx, client, options.Logger) })
+	}
 	if w.shape.namespaces > 0 {
 		options.Namespaces = informer.NamedNamespaces(w.namespaces...)
 	}
