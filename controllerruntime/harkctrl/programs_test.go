@@ -88,7 +88,8 @@ func playPrograms(t *testing.T, lag time.Duration, enter func(*testing.T, func(*
 type stage struct {
 	*world
 	lag    time.Duration
-	parent *corev1.ConfigMap // not created yet
+	parent *corev1.ConfigMap // not created yet; only for the test's own goroutine
+	key    client.ObjectKey  // of the parent
 	user   client.Client     // of another process
 	mgr    ctrl.Manager
 	client client.Client // the manager's
@@ -99,6 +100,7 @@ func newStage(w *world, namespace string, lag time.Duration) *stage {
 	w.config.QPS = -1
 	s := &stage{world: w, lag: lag, user: must.Get(client.New(w.config, client.Options{}))}
 	s.parent = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "parent"}}
+	s.key = client.ObjectKeyFromObject(s.parent)
 	w.check(s.user.Create(w.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
 
 	w.config.Wrap(flaky.New(flaky.Options{CancelWrites: true, WatchLag: func() time.Duration { return lag }}).Wrap)
@@ -115,13 +117,13 @@ func (s *stage) startManager() {
 }
 
 func (s *stage) newChild(prefix string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.parent.Namespace, GenerateName: prefix}}
+	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.key.Namespace, GenerateName: prefix}}
 }
 
 // children returns the Secrets in the order of their names.
 func (s *stage) children(ctx context.Context, from client.Reader) ([]corev1.Secret, error) {
 	var list corev1.SecretList
-	err := from.List(ctx, &list, client.InNamespace(s.parent.Namespace))
+	err := from.List(ctx, &list, client.InNamespace(s.key.Namespace))
 	slices.SortFunc(list.Items, func(a, b corev1.Secret) int { return strings.Compare(a.Name, b.Name) })
 	return list.Items, err
 }
@@ -147,7 +149,7 @@ func scaleIn(s *stage) string {
 	var outstanding atomic.Int64 // creates minus deletes
 	confirm := func(change int64, q queue) {
 		if outstanding.Add(-change) == 0 {
-			q.Add(ctrl.Request{NamespacedName: client.ObjectKeyFromObject(s.parent)})
+			q.Add(ctrl.Request{NamespacedName: s.key})
 		}
 	}
 	confirmations := handler.Funcs{
@@ -210,7 +212,7 @@ func patchFinalizers(s *stage) string {
 	s.check(s.user.Update(s.Context(), s.parent))
 
 	time.Sleep(3 * s.lag)
-	s.check(s.user.Get(s.Context(), client.ObjectKeyFromObject(s.parent), s.parent))
+	s.check(s.user.Get(s.Context(), s.key, s.parent))
 	return fmt.Sprint(s.parent.Finalizers)
 }
 
