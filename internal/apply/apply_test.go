@@ -246,6 +246,21 @@ func TestApply_noticesThatAStrangerOutsideOfTheSelectorHasGone(t *testing.T) {
 	})
 }
 
+func TestApply_noticesAHandOverThatAFilterRejects(t *testing.T) {
+	testFamily(t, func(f *family) {
+		applyAs[corev1.Secret](f, hark.Owns(func(_, _ *corev1.Secret) bool { return false }), secretOf)
+		stranger := rig.Secret("default", "a", "")
+		stranger.StringData = nil
+		rig.Must(f.t, f.Create(f.t.Context(), stranger))
+		f.start()
+		f.wantRefusal(stranger)
+
+		owner := metav1.NewControllerRef(f.parent, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+		f.change(stranger, func() { stranger.OwnerReferences = []metav1.OwnerReference{*owner} })
+		f.wantChild("map[x:1 y:2]")
+	})
+}
+
 func TestApply_takesNoReleasedChildBack(t *testing.T) {
 	testFamily(t, func(f *family) {
 		f.start()
