@@ -36,7 +36,7 @@ type suite struct {
 // The simulation catches most bugs within firstSeeds. If it does not, the
 // ordinary tests run next, and only then is it repeated with allSeeds.
 const (
-	firstSeeds = 300
+	firstSeeds = 500
 	allSeeds   = 2000
 )
 

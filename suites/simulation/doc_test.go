@@ -72,7 +72,7 @@
 //   - With EveryReplica, a controller sees all changes in each process, whoever
 //     has the Leases.
 //   - A cleanup begins only for an object that is terminating with the finalizer.
-//     Administrators remove finalizers, and that cancels it.
+//     Administrators remove finalizers, and that cancels it, with a warning.
 //   - When a controller stops, the others keep getting their events. It leaves
 //     no handler, index or watch behind.
 //   - Work goes on while one replica is healthy.

@@ -93,13 +93,7 @@ func (r *replica) allocate(call *reconcile) {
 // reconcile or cleanup that follows. The fault ends before the Leases expire, but
 // too late for their holders. It then checks the result.
 func (s *scenario) cutOffDuring(parent id, change func(*state)) {
-	s.locked(func() {
-		for _, r := range s.live {
-			r.delay = 2 * renewDeadline
-		}
-	})
-	s.edit(parent, change)
-	time.Sleep(500 * time.Millisecond)
+	s.beginLongWork(parent, change)
 
 	var leaders []*replica
 	for _, r := range s.live {
@@ -120,6 +114,38 @@ func (s *scenario) cutOffDuring(parent id, change func(*state)) {
 		}
 	})
 	s.rest()
+}
+
+// failLeaseDuring lets only the Lease of a parent's shard fail during a long reconcile.
+// Its holder goes on if it has other shards, but must cancel that reconcile.
+func (s *scenario) failLeaseDuring(parent id) {
+	s.beginLongWork(parent, flip)
+	lease := leaseOf(s.shardOf(parent))
+	s.recordFault(linkFault, s.workLimit(), "the requests for the Lease %s fail", lease)
+	for _, r := range s.live {
+		r.link.inject(broken, lease, s.workLimit())
+	}
+
+	time.Sleep(s.workLimit() + 100*time.Millisecond)
+	s.locked(func() {
+		for _, call := range s.reconciles[parent] {
+			if call.outcome == running && s.now()-call.at > s.workLimit() {
+				s.violations.add("work without the Lease", "%v is not cancelled at %v", call, s.now())
+			}
+		}
+	})
+	s.rest()
+}
+
+// beginLongWork changes a parent, and makes the next call in each replica outlast its Lease.
+func (s *scenario) beginLongWork(parent id, change func(*state)) {
+	s.locked(func() {
+		for _, r := range s.live {
+			r.delay = 2 * renewDeadline
+		}
+	})
+	s.edit(parent, change)
+	time.Sleep(500 * time.Millisecond)
 }
 
 // holdsAnyLease reports whether the server has a Lease that names the replica.

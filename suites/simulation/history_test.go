@@ -221,6 +221,7 @@ type history struct {
 	sent               []sentRequest
 	script             *script // set while a probe runs
 	finalizerHistories map[types.UID]*finalizerHistory
+	warnedOf           []string             // the objects that get no cleanup, as the log says
 	entered            map[string]bool      // the namespaces in the scope; only the scenario changes it
 	absences           map[string]*incident // of the namespaces that are outside now
 	incidents          []*incident
