@@ -228,16 +228,23 @@ func TestPatch_letsAListEndWhileOthersGoOnPatching(t *testing.T) {
 
 func TestPatch_endsItsWaitAfterARestore(t *testing.T) {
 	testFamily(t, hark.ManagerOptions{}, func(f *family) {
-		lift := f.delayWatch(time.Hour)
+		// The restore is noticed only if the watch is ahead of the restored server.
 		for i := range 50 {
 			rig.Must(f.t, f.Put(rig.Secret("other", "filler", fmt.Sprint(i))))
 		}
+		rig.Settle(time.Second)
+
+		lift := f.delayWatch(time.Hour)
 		f.adopt()
 		f.patch("child")
 		f.run(getParent, time.Second, "")
 
+		// Only an outage makes the informers check for a restore at once.
+		up := f.GoDown()
 		f.Restart(harktest.RestartOptions{Renumber: true, StartVersion: 1})
 		lift()
+		rig.Settle(30 * time.Second)
+		rig.Must(f.t, up())
 		rig.Settle(2 * time.Minute)
 		f.results.WantLast(f.t, "adopted")
 	})
