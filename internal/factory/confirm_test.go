@@ -46,7 +46,7 @@ func TestPendingWrite_endsByTheWatchWhileListsFail(t *testing.T) {
 		rig.CreatePod(t, w, "default", "a")
 		done := rig.StartCalling(t, w, func(ctx context.Context, c *hark.Cache, k hark.Key) error {
 			return rig.ErrorOf(hark.Get[corev1.Pod](ctx, c, k))
-		}, hark.Owns[corev1.Pod]())
+		}, rig.Cached[corev1.Pod]())
 
 		// Only the watch can confirm the eviction, and it takes exactly a second.
 		w.Inject(harktest.Fault{Verb: "watch", Resource: "pods", EventDelay: time.Second})
