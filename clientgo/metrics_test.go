@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -99,6 +100,10 @@ func TestUse_feedsTheMetricsOfANamedFactory(t *testing.T) {
 		}
 
 		w.Put("a=1", "b=1")
+
+		// The index function sleeps under a lock that the informer also takes as it starts.
+		// Virtual time would stop for good if they met, so the list has to come later.
+		w.Server.Inject(harktest.Fault{Delay: time.Second, Times: 1})
 		w.Start()
 		expect(2)
 
