@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -361,6 +362,72 @@ func TestBarrier_doesNotTrustACheckpointThatTheWatchOrTheRunIsBeyond(t *testing.
 			})
 		})
 	}
+}
+
+// For a related type such as secret/pull, "hark manifest" grants only that name.
+func TestBarrier_takesCheckpointsOfANamedSourceByItsName(t *testing.T) {
+	const byName = "metadata.name=pull"
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := newRelating(t, settings{Relations: []Relation{Namespace}})
+		for i := range snapshot.MinCheckpointObjects {
+			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", i)}}
+			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace.Name, Name: "pull"}}
+			f.do(f.server.Preload(namespace, secret))
+		}
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+
+		source := listwatch.New(rig.Connect(f.t, f.server.Config()), kind("", "Secret", "secrets"),
+			listwatch.Options{FieldSelector: byName})
+		i := informer.New(source, informer.Options{})
+		f.do(f.engine.AddRelated(Namespace, source, i))
+		go i.Run(t.Context())
+		f.addSource()
+		time.Sleep(time.Second)
+
+		before := len(f.server.Requests())
+		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"changed": "yes"} })
+		time.Sleep(time.Second)
+		f.expectRuns(2)
+
+		var selectors []string
+		for _, r := range f.server.Requests()[before:] {
+			if r.Verb == "list" && r.Resource == "secrets" {
+				selectors = append(selectors, r.Query.Get("fieldSelector"))
+			}
+		}
+		if want := []string{byName, byName}; !slices.Equal(selectors, want) {
+			t.Errorf("the barrier and the checkpoint select %q; want %q", selectors, want)
+		}
+	})
+}
+
+// The permissions for a namespace may be removed along with its label.
+func TestBarrier_takesNoCheckpointInANamespaceThatHasLeftTheScope(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginScoping(t, settings{}, nil)
+		f.preloadSecrets("kube-system", snapshot.MinCheckpointObjects)
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		time.Sleep(time.Second)
+		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"changed": "yes"} })
+		time.Sleep(time.Second)
+		f.expectRuns(2)
+
+		f.scope.Set([]string{"kube-public", "kube-system"})
+		time.Sleep(time.Minute)
+		before := len(f.server.Requests())
+
+		other := selectedMap("b")
+		other.Namespace = "kube-public"
+		f.do(f.server.Create(t.Context(), other))
+		time.Sleep(time.Second)
+		f.expectRuns(3)
+
+		for _, r := range f.server.Requests()[before:] {
+			if r.Namespace == "default" {
+				t.Errorf("a request outside of the scope: %s %s?%s", r.Verb, r.Path, r.Query.Encode())
+			}
+		}
+	})
 }
 
 func TestReferenced_followsNamesOfAnyLengthAndNumber(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/support/chans"
@@ -34,7 +35,8 @@ type checkpoints struct {
 	lastRun RunNumber
 
 	// namespace is that of the last target for which a run needed a checkpoint, so the
-	// process may list it. It is nil until there is one, so first runs cost no request.
+	// process may list it while it is in the scope. It is nil until there is one, so
+	// first runs cost no request.
 	namespace *string
 }
 
@@ -84,13 +86,15 @@ func (r *Reader) takeCheckpoint(ctx context.Context) {
 	after := c.lastRun
 	namespace := c.namespace
 	c.mu.Unlock()
-	if namespace == nil {
+
+	// The permissions for a namespace may have ended when it left the scope.
+	if namespace == nil || !r.informer.InScope(*namespace) {
 		return
 	}
 
 	// Each consistent list has the server's version, and that of a single object is the
 	// cheapest. The object need not exist.
-	o := r.optionsFor(watch.Key{Namespace: *namespace, Name: "hark-checkpoint"})
+	o := r.optionsFor(watch.Key{Namespace: *namespace, Name: r.checkpointName()})
 	o.MetadataOnly = true
 	if o.Namespace == "" && r.selection.Kind().Namespaced {
 		o.Namespace = metav1.NamespaceDefault
@@ -109,6 +113,17 @@ func (r *Reader) takeCheckpoint(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = checkpoint{after: after, version: version}
+}
+
+// checkpointName returns the name that a checkpoint lists. If the source selects a
+// name, it is that one, because RBAC may allow no other.
+func (r *Reader) checkpointName() string {
+	if selector, err := fields.ParseSelector(r.selection.Options().FieldSelector); err == nil {
+		if name, isNamed := selector.RequiresExactMatch(metav1.ObjectNameField); isNamed {
+			return name
+		}
+	}
+	return "hark-checkpoint"
 }
 
 // useCheckpoint returns true if the cache of a target has passed a checkpoint that is
