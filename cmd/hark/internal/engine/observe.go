@@ -44,6 +44,7 @@ func (e *Engine) Attach(observer telemetry.Observer, resource string) {
 // still pass.
 func (v observedEngine) filterHooks(unfiltered telemetry.Hooks) telemetry.Hooks {
 	hooks := unfiltered
+
 	if unfiltered.Started != nil {
 		hooks.Started = func(ctx context.Context, r *telemetry.Reconcile) context.Context {
 			if v.includes(r.Kind.String()) {
@@ -52,6 +53,7 @@ func (v observedEngine) filterHooks(unfiltered telemetry.Hooks) telemetry.Hooks 
 			return ctx
 		}
 	}
+
 	if unfiltered.Ended != nil {
 		hooks.Ended = func(ctx context.Context, r *telemetry.Reconcile) {
 			if v.includes(r.Kind.String()) {
@@ -59,13 +61,15 @@ func (v observedEngine) filterHooks(unfiltered telemetry.Hooks) telemetry.Hooks 
 			}
 		}
 	}
+
 	if unfiltered.Changed != nil {
 		hooks.Changed = func(cause telemetry.Cause) {
-			if v.includes(cause.Kind.String()) || !v.engine.isPrimaryKind(cause.Kind) {
+			if v.showsChangesOf(cause.Kind) {
 				unfiltered.Changed(cause)
 			}
 		}
 	}
+
 	if unfiltered.Filtered != nil {
 		hooks.Filtered = func(cause telemetry.Cause) {
 			if v.includes(cause.Kind.String()) {
@@ -73,7 +77,13 @@ func (v observedEngine) filterHooks(unfiltered telemetry.Hooks) telemetry.Hooks 
 			}
 		}
 	}
+
 	return hooks
+}
+
+// showsChangesOf reports whether a kind is shown itself, or is only related input.
+func (v observedEngine) showsChangesOf(kind *kube.Kind) bool {
+	return v.includes(kind.String()) || !v.engine.isPrimaryKind(kind)
 }
 
 func (e *Engine) isPrimaryKind(kind *kube.Kind) bool {
