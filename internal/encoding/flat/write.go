@@ -77,28 +77,25 @@ func (w *writer) write(p *plan, at unsafe.Pointer) bool {
 		w.data = append(w.data, p.memory(at)...)
 	case formString:
 		w.writeString(*(*string)(at))
+
 	case formStruct:
 		ok = w.writeStruct(p, at)
 	case formArray:
 		ok = w.writeElements(p.elem, at, p.goType.Len())
 	case formPointer:
-		target := *(*unsafe.Pointer)(at)
-		w.writeLength(0, target == nil)
-		ok = target == nil || w.write(p.elem, target)
+		ok = w.writePointer(p, *(*unsafe.Pointer)(at))
 	case formSlice:
-		slice := (*sliceHeader)(at)
-		w.writeLength(slice.length, slice.data == nil)
-		ok = w.writeElements(p.elem, slice.data, slice.length)
+		ok = w.writeSlice(p, (*sliceHeader)(at))
 	case formBytes:
-		slice := *(*[]byte)(at)
-		w.writeLength(len(slice), slice == nil)
-		w.data = append(w.data, slice...)
+		w.writeBytes(*(*[]byte)(at))
+
 	case formMap:
 		ok = w.writeMap(p, reflect.NewAt(p.goType, at).Elem())
 	case formStringMap:
 		w.writeStringMap(*(*map[string]string)(at))
 	case formJSONMap:
 		ok = w.writeJSONMap(p, *(*map[string]any)(at))
+
 	case formAny:
 		ok = w.writeAny(p, *(*any)(at))
 	case formTime:
@@ -144,6 +141,13 @@ func (w *writer) writeStruct(p *plan, at unsafe.Pointer) bool {
 	return true
 }
 
+// writePointer writes whether a pointer is nil, and if not, its target.
+func (w *writer) writePointer(p *plan, target unsafe.Pointer) bool {
+	isNil := target == nil
+	w.writeLength(0, isNil)
+	return isNil || w.write(p.elem, target)
+}
+
 // writeElements writes an array whose first element is at the given address.
 func (w *writer) writeElements(elem *plan, first unsafe.Pointer, length int) bool {
 	for i := range length {
@@ -152,6 +156,18 @@ func (w *writer) writeElements(elem *plan, first unsafe.Pointer, length int) boo
 		}
 	}
 	return true
+}
+
+// writeSlice writes the length of a slice, and then its elements.
+func (w *writer) writeSlice(p *plan, slice *sliceHeader) bool {
+	w.writeLength(slice.length, slice.data == nil)
+	return w.writeElements(p.elem, slice.data, slice.length)
+}
+
+// writeBytes is like writeSlice for a []byte.
+func (w *writer) writeBytes(slice []byte) {
+	w.writeLength(len(slice), slice == nil)
+	w.data = append(w.data, slice...)
 }
 
 // writeMap writes a map of any type whose keys are strings.
