@@ -8,10 +8,13 @@ import (
 	"net/netip"
 	"reflect"
 	"regexp"
+	goruntime "runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
+	"weak"
 
 	"github.com/go-json-experiment/json/jsontext"
 	corev1 "k8s.io/api/core/v1"
@@ -203,6 +206,24 @@ func TestUnmarshal_refusesDeepNestingLikeApimachinery(t *testing.T) {
 	for _, depth := range []int{9999, 10_000} {
 		check(t, treeType, []byte(`{"a":`+strings.Repeat("[", depth)+strings.Repeat("]", depth)+"}"))
 	}
+}
+
+// A transform may keep a few strings of each object, and drop the rest.
+func TestUnmarshal_letsAKeptValueHoldNoOther(t *testing.T) {
+	// The allocator itself may combine strings of less than 16 bytes.
+	const data = `{"a":"this string is kept","b":"this one is dropped"}`
+	var tree map[string]any
+	must.Get(0, Unmarshal([]byte(data), &tree))
+
+	kept := tree["a"]
+	dropped := weak.Make(unsafe.StringData(tree["b"].(string)))
+	clear(tree)
+	goruntime.GC()
+
+	if dropped.Value() != nil {
+		t.Error("the dropped string is still in memory")
+	}
+	goruntime.KeepAlive(kept)
 }
 
 func FuzzUnmarshal(f *testing.F) {

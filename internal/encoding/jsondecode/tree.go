@@ -14,8 +14,11 @@ import (
 // json/v2 could do that itself, but would turn integers into float64.
 type treeReader struct {
 	tokens   *jsontext.Decoder
-	strings  chunk.Strings
 	unquoted []byte // the buffer for a string with escapes
+
+	// names makes the names of members. Each value has an allocation of its own, because
+	// the few values that a transform keeps would otherwise hold the others in memory.
+	names chunk.Strings
 
 	// hasFailed is set by the first error. The results are then of no use.
 	hasFailed bool
@@ -38,7 +41,7 @@ func (r *treeReader) readAny() any {
 	case '{':
 		members := map[string]any{}
 		for r.skipToken(); r.hasNext('}'); {
-			name := r.readString()
+			name := r.names.Make(r.readText())
 			members[name] = r.readAny()
 		}
 		r.skipToken()
@@ -51,7 +54,7 @@ func (r *treeReader) readAny() any {
 		r.skipToken()
 		return elements
 	case '"':
-		return r.readString()
+		return string(r.readText())
 	case '0':
 		return r.readNumber()
 	case 't', 'f':
@@ -74,18 +77,19 @@ func (r *treeReader) skipToken() {
 	}
 }
 
-func (r *treeReader) readString() string {
+// readText returns the content of a string. It is valid until the next read.
+func (r *treeReader) readText() []byte {
 	quoted, err := r.tokens.ReadValue()
 	if err != nil {
 		r.hasFailed = true
-		return ""
+		return nil
 	}
 	if bytes.IndexByte(quoted, '\\') < 0 {
-		return r.strings.Make(quoted[1 : len(quoted)-1])
+		return quoted[1 : len(quoted)-1]
 	}
 
 	r.unquoted, _ = jsontext.AppendUnquote(r.unquoted[:0], quoted) // ReadValue has checked it
-	return r.strings.Make(r.unquoted)
+	return r.unquoted
 }
 
 // readNumber returns an int64 if the number is written as one, and otherwise a float64.
