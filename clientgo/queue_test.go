@@ -2,6 +2,7 @@ package clientgo_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -147,12 +148,25 @@ func timeBehindBacklog[T comparable](
 // metrics has the changes of each metric of the provider, except for those that a timer sets.
 var metrics contract.Record
 
+// unrecorded is the name of a queue whose metrics are discarded.
+const unrecorded = "unrecorded"
+
 type metric string
 
-func (m metric) Inc()              { metrics.Add("%s+", m) }
-func (m metric) Dec()              { metrics.Add("%s-", m) }
-func (m metric) Observe(v float64) { metrics.Add("%s=%v", m, v) }
+func (m metric) Inc()              { m.record("+") }
+func (m metric) Dec()              { m.record("-") }
+func (m metric) Observe(v float64) { m.record("=", v) }
 func (m metric) Set(float64)       {}
+
+func (m metric) record(change string, values ...float64) {
+	if strings.HasPrefix(string(m), unrecorded) {
+		return
+	}
+	for _, v := range values {
+		change += fmt.Sprint(v)
+	}
+	metrics.Add("%s%s", m, change)
+}
 
 type provider struct{}
 

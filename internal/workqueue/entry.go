@@ -49,7 +49,29 @@ type entry[T comparable] struct {
 
 	// link is the entry's place in a readyQueue's byAge, or in Queue.processing,
 	// resting or failed.
-	link link[entry[T]]
+	link link[T]
+
+	// details is never nil, but may be Queue.noDetails.
+	*details[T]
+}
+
+// details is the part of an entry that an item needs only if it is delayed or
+// fails, or if the queue keeps times. All other entries share Queue.noDetails,
+// which nearly halves the memory of a backlog. So call Queue.ensureDetails before
+// you set a field, unless the queue keeps times or the entry is delayed.
+type details[T comparable] struct {
+	// due is when the pending delivery will be due while it is delayed. In the later
+	// states it is when it became due, if the queue keeps times. For a retry that
+	// has waited for Options.RetryLimit, it is reset when the retry is queued.
+	due instant
+
+	// latestDue is the time beyond which Debounce does not postpone the pending
+	// delivery. It is valid while that is delayed.
+	latestDue instant
+
+	// sequence orders the items of a lane, and those whose delays end at the same
+	// time: see Queue.moveToBack.
+	sequence uint64
 
 	// failure is nil if the item has not failed since the last Forget. Only
 	// Queue.setFailure changes it.
@@ -59,10 +81,17 @@ type entry[T comparable] struct {
 	history *history[T]
 }
 
+// ensureDetails gives an entry details of its own, unless it has them.
+func (q *Queue[T]) ensureDetails(e *entry[T]) {
+	if e.details == &q.noDetails {
+		e.details = &details[T]{}
+	}
+}
+
 // isIdle reports whether the item is neither pending nor being processed.
 func (e *entry[T]) isIdle() bool { return e.next.state == none && !e.processing }
 
-// delivery says when and why Get will next return an item. It merges all
+// delivery says how and why Get will next return an item. It merges all
 // requests that were made since Get last returned the item: see schedule.go.
 type delivery struct {
 	state deliveryState
@@ -81,19 +110,6 @@ type delivery struct {
 
 	// cause is the highest cause among the merged requests.
 	cause cause
-
-	// at is when the delivery will be due while state is delayed, and when it
-	// became due in the later states. For a retry that has waited for
-	// Options.RetryLimit, it is reset when the retry is queued.
-	at instant
-
-	// latest is the time beyond which Debounce does not postpone the delivery.
-	// It is valid while state is delayed.
-	latest instant
-
-	// sequence orders the items of a lane, and those whose delays end at the same
-	// time: see Queue.moveToBack.
-	sequence uint64
 }
 
 // cause says what asked for a delivery. When requests merge, the highest wins.
@@ -187,7 +203,7 @@ func (e *entry[T]) recordStart(now instant) {
 		return
 	}
 	h.started = now
-	h.waited = now - e.next.at
+	h.waited = now - e.due
 	h.class = e.next.class
 	h.lastPriority = h.priority
 	h.runsChange = e.next.wantedNow && e.next.class != Routine
@@ -204,13 +220,47 @@ func (h *history[T]) recordEnd(now instant) {
 
 // newEntry adds an entry. The caller makes it pending.
 func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
-	e := &entry[T]{item: item}
+	e := q.spare
+	q.spare = nil
+	switch {
+	case e != nil:
+		// dropEntry has reset it.
+	case q.timed:
+		e = newTimedEntry[T]()
+	default:
+		e = &entry[T]{details: &q.noDetails}
+	}
+
+	e.item = item
 	if q.timed {
-		e.history = &history[T]{laneName: laneName}
+		e.history.laneName = laneName
 	}
 	q.entries[item] = e
 	q.peak = max(q.peak, len(q.entries))
 	return e
+}
+
+// newTimedEntry returns an empty entry with details and a history. They take a
+// single allocation.
+func newTimedEntry[T comparable]() *entry[T] {
+	var parts struct {
+		entry   entry[T]
+		details details[T]
+		history history[T]
+	}
+	parts.details.history = &parts.history
+	parts.entry.details = &parts.details
+	return &parts.entry
+}
+
+// reset empties an entry for another item. It keeps the memory of its parts.
+// Queue.noDetails is empty already, so it stays as it is.
+func (e *entry[T]) reset() {
+	*e = entry[T]{details: e.details}
+	*e.details = details[T]{history: e.history}
+	if e.history != nil {
+		*e.history = history[T]{}
+	}
 }
 
 // maxFailed bounds the items that are kept for their failures only.
@@ -225,21 +275,22 @@ func (q *Queue[T]) retire(e *entry[T]) {
 		// It is kept out of Queue.failed, where maxFailed could drop it.
 	case e.failure != nil:
 		// AddRateLimited may be called after Done, and must continue the backoff.
-		q.failed.push(&e.link, e)
+		q.failed.push(e)
 		if q.failed.len > maxFailed {
-			q.dropEntry(q.failed.first.value)
+			q.dropEntry(q.failed.first)
 		}
 	case q.options.Pace.Burst > 0 && !q.closed:
 		// The event of the item's own write may still come, and the Pace needs
 		// the history to count it.
-		q.resting.push(&e.link, e)
+		q.resting.push(e)
 		q.setTimer()
 	default:
 		q.dropEntry(e)
 	}
 }
 
-// dropEntry forgets an entry that is neither pending nor being processed.
+// dropEntry forgets an entry that is neither pending nor being processed. The
+// caller must not use it afterwards, because newEntry may.
 func (q *Queue[T]) dropEntry(e *entry[T]) {
 	q.setFailure(e, nil)
 	e.link.remove()
@@ -247,6 +298,9 @@ func (q *Queue[T]) dropEntry(e *entry[T]) {
 	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/shrinkRatio {
 		q.shrinkEntries()
 	}
+
+	e.reset()
+	q.spare = e
 }
 
 // The map of entries is replaced if it once held at least shrinkFrom entries,

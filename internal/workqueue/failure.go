@@ -67,6 +67,10 @@ func (e *entry[T]) failureToContinue() failure[T] {
 // setFailure replaces the failure of an entry, and keeps Stats.Failing and
 // Stats.Parked up to date.
 func (q *Queue[T]) setFailure(e *entry[T], f *failure[T]) {
+	if f == e.failure {
+		return
+	}
+
 	if e.failure.isFailing() {
 		q.stats.Failing--
 	}
@@ -74,6 +78,7 @@ func (q *Queue[T]) setFailure(e *entry[T], f *failure[T]) {
 		q.stats.Parked--
 	}
 
+	q.ensureDetails(e)
 	e.failure = f
 	if f.isFailing() {
 		q.stats.Failing++
@@ -173,7 +178,12 @@ func (q *Queue[T]) parkedAttempts() []Attempt[T] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	var attempts []Attempt[T]
+	// There may be very many entries, and usually none of them is parked.
+	if q.stats.Parked == 0 {
+		return nil
+	}
+
+	attempts := make([]Attempt[T], 0, q.stats.Parked)
 	for _, e := range q.entries {
 		if e.isParked() {
 			attempts = append(attempts, e.failure.last)

@@ -1,46 +1,43 @@
 package workqueue
 
-// list is a doubly linked list. Its links are fields of the values, so it allocates
-// nothing, unlike container/list. A value with two links can be in two lists, as
-// a queued entry is: once by age, and once in its lane. The zero value is an
-// empty list.
-type list[V any] struct {
-	first, last *link[V]
+// list is a doubly linked list of entries. Its links are fields of the entries, so
+// it allocates nothing, unlike container/list. The zero value is an empty list.
+type list[T comparable] struct {
+	first, last *entry[T]
 	len         int
 }
 
-// link is the place of a value in a list. It is in at most one list at a time.
-type link[V any] struct {
-	value      *V
-	list       *list[V] // nil while the link is in no list
-	prev, next *link[V]
+// link is the place of an entry in a list. It is in at most one list at a time.
+type link[T comparable] struct {
+	list       *list[T] // nil while the entry is in no list
+	prev, next *entry[T]
 }
 
-// push appends value, using its link node, which must not be in a list.
-func (l *list[V]) push(node *link[V], value *V) {
-	*node = link[V]{value: value, list: l, prev: l.last}
+// push appends an entry, which must not be in a list.
+func (l *list[T]) push(e *entry[T]) {
+	e.link = link[T]{list: l, prev: l.last}
 	if l.last == nil {
-		l.first = node
+		l.first = e
 	} else {
-		l.last.next = node
+		l.last.link.next = e
 	}
-	l.last = node
+	l.last = e
 	l.len++
 }
 
-// all iterates over the values. The loop may remove the current one.
-func (l *list[V]) all(yield func(*V) bool) {
-	for node := l.first; node != nil; {
-		next := node.next
-		if !yield(node.value) {
+// all iterates over the entries. The loop may remove the current one.
+func (l *list[T]) all(yield func(*entry[T]) bool) {
+	for e := l.first; e != nil; {
+		next := e.link.next
+		if !yield(e) {
 			return
 		}
-		node = next
+		e = next
 	}
 }
 
-// remove takes the link out of its list, if it is in one.
-func (node *link[V]) remove() {
+// remove takes the link's entry out of its list, if it is in one.
+func (node *link[T]) remove() {
 	l := node.list
 	if l == nil {
 		return
@@ -49,14 +46,14 @@ func (node *link[V]) remove() {
 	if node.prev == nil {
 		l.first = node.next
 	} else {
-		node.prev.next = node.next
+		node.prev.link.next = node.next
 	}
 	if node.next == nil {
 		l.last = node.prev
 	} else {
-		node.next.prev = node.prev
+		node.next.link.prev = node.prev
 	}
 
 	l.len--
-	*node = link[V]{}
+	*node = link[T]{}
 }

@@ -45,7 +45,7 @@ type readyQueue[T comparable] struct {
 	fair bool
 
 	// byAge holds all entries, the oldest first.
-	byAge list[entry[T]]
+	byAge list[T]
 
 	// With fair, each entry is also in a lane of its class.
 	routine, changes, urgent classQueue[T]
@@ -88,6 +88,10 @@ type classQueue[T comparable] struct {
 	// and settle may raise it further. It decreases only when newLane resets
 	// it, while there are no lanes.
 	virtualTime time.Duration
+
+	// spare is a lane that was dropped, or nil. newLane reuses it, because each item
+	// that comes to an empty queue may need a new lane.
+	spare *lane[T]
 
 	// turns counts the calls of setUsage. It is the source of lane.turn.
 	turns uint64
@@ -162,7 +166,7 @@ func (r *readyQueue[T]) classQueue(class Class) *classQueue[T] {
 
 // push adds an entry to its lane.
 func (r *readyQueue[T]) push(e *entry[T]) {
-	r.byAge.push(&e.link, e)
+	r.byAge.push(e)
 	if r.fair {
 		r.joinLane(e)
 	}
@@ -201,9 +205,10 @@ func (r *readyQueue[T]) joinLane(e *entry[T]) {
 		r.leadResets++
 	}
 
-	l := c.lanes[e.laneID()]
+	id := e.laneID()
+	l := c.lanes[id]
 	if l == nil {
-		l = c.newLane(e.laneID(), class)
+		l = c.newLane(id, class)
 	}
 
 	switch {
@@ -257,7 +262,7 @@ func (r *readyQueue[T]) leaveLane(e *entry[T]) {
 // caller must call settle for it.
 func (r *readyQueue[T]) pop(now instant) *entry[T] {
 	if !r.fair {
-		e := r.byAge.first.value
+		e := r.byAge.first
 		e.link.remove()
 		return e
 	}
@@ -371,7 +376,13 @@ func (c *classQueue[T]) newLane(id laneID, class Class) *lane[T] {
 		c.lanes = map[laneID]*lane[T]{}
 	}
 
-	l := &lane[T]{id: id, class: class, index: -1}
+	l := c.spare
+	c.spare = nil
+	if l == nil {
+		l = &lane[T]{}
+	}
+
+	*l = lane[T]{id: id, class: class, entries: l.entries, index: -1}
 	c.lanes[id] = l
 	return l
 }
@@ -411,8 +422,20 @@ func (c *classQueue[T]) dropEmptyLanes() {
 	for len(c.byUsage) > 0 && c.byUsage[0].entries.Len() == 0 {
 		l := heap.Pop(&c.byUsage).(*lane[T])
 		if l.running == 0 {
-			delete(c.lanes, l.id)
+			c.dropLane(l)
 		}
+	}
+}
+
+// dropLane forgets a lane that has neither entries nor running items.
+func (c *classQueue[T]) dropLane(l *lane[T]) {
+	delete(c.lanes, l.id)
+
+	// A lane that has held a backlog would keep the room for it.
+	const maxSpareRoom = 16
+	if cap(l.entries.entryHeap) <= maxSpareRoom {
+		l.id = laneID{}
+		c.spare = l
 	}
 }
 

@@ -102,7 +102,7 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 
 	// An item that has asked to run again before restEnd wants to run that fast.
 	isRequeue := e.next.state != none && e.next.cause == noChange && !e.next.isRetry
-	if isRequeue && e.next.at < restEnd {
+	if isRequeue && e.due < restEnd {
 		return 0
 	}
 
@@ -117,7 +117,7 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 
 	// The item is throttled, but a delivery that is due earlier keeps its time.
 	if e.next.state == delayed {
-		return min(restEnd, e.next.at)
+		return min(restEnd, e.due)
 	}
 	return restEnd
 }

@@ -14,7 +14,7 @@ import (
 // rank is the place of an entry in its lane.
 type rank struct {
 	priority int    // history.priority
-	sequence uint64 // delivery.sequence
+	sequence uint64 // details.sequence
 }
 
 // compare returns a negative number if r goes before other.
@@ -25,19 +25,20 @@ func (r rank) compare(other rank) int {
 	return cmp.Compare(r.sequence, other.sequence)
 }
 
-func (e *entry[T]) rank() rank { return rank{e.history.priority, e.next.sequence} }
+func (e *entry[T]) rank() rank { return rank{e.history.priority, e.sequence} }
 
 // moveToBack puts a delivery behind all others of its priority. If the entry is
 // in a heap, the caller must restore the order of that heap.
 func (q *Queue[T]) moveToBack(e *entry[T]) {
 	q.sequence++
-	e.next.sequence = q.sequence
+	e.sequence = q.sequence
 }
 
 // noteArrival is called when a delivery begins to wait in another place. One with
-// a priority keeps its position from before.
+// a priority keeps its position from before. One without details needs none, because
+// it is neither delayed nor in a lane.
 func (q *Queue[T]) noteArrival(e *entry[T]) {
-	if !e.next.hasPriority {
+	if !e.next.hasPriority && e.details != &q.noDetails {
 		q.moveToBack(e)
 	}
 }

@@ -39,6 +39,13 @@ type Queue[T comparable] struct {
 	// a Pool has parked, which means that it no longer retries them.
 	entries map[T]*entry[T]
 
+	// spare is the entry that was dropped last, or nil. newEntry reuses it, so items
+	// that come one by one cause no garbage. It has a history if timed is set.
+	spare *entry[T]
+
+	// noDetails is shared by the entries that need no details. It is always zero.
+	noDetails details[T]
+
 	// peak is the largest length of entries since that map was made. dropEntry
 	// uses it to decide when to shrink the map.
 	peak int
@@ -47,7 +54,7 @@ type Queue[T comparable] struct {
 	// being processed. It is empty once closed is set.
 	delayed delayHeap[T]
 
-	// sequence is the highest delivery.sequence so far.
+	// sequence is the highest details.sequence so far.
 	sequence uint64
 
 	// limited holds the retries that are due, and wait for Options.RetryLimit. It
@@ -61,16 +68,16 @@ type Queue[T comparable] struct {
 	queued readyQueue[T]
 
 	// processing holds the entries from Get to Done, the oldest first.
-	processing list[entry[T]]
+	processing list[T]
 
 	// resting holds the idle entries without a failure, the oldest first. Each is
 	// kept until Pace.Rest has passed since its last run, so that the Pace can
 	// recognize an item that keeps waking itself. It is empty without a Pace.
-	resting list[entry[T]]
+	resting list[T]
 
 	// failed holds the idle entries that have a failure but are not parked, the
 	// oldest first. They are kept for their backoff, up to maxFailed of them.
-	failed list[entry[T]]
+	failed list[T]
 
 	// closed is set by the first shutdown, and stays set. No delivery is added
 	// after that.
@@ -123,10 +130,12 @@ func (q *Queue[T]) keepTimes() {
 	}
 
 	q.timed = true
+	q.spare = nil
 	for _, e := range q.entries {
+		q.ensureDetails(e)
 		e.history = &history[T]{}
 		if e.next.state == queued {
-			e.next.at = q.now()
+			e.due = q.now()
 		}
 	}
 }
@@ -246,7 +255,7 @@ func (q *Queue[T]) GetContext(ctx context.Context) (item T, err error) {
 	e.recordStart(now)
 	q.clearDelivery(e)
 	e.processing = true
-	q.processing.push(&e.link, e)
+	q.processing.push(e)
 	q.stats.Delivered++
 	return e.item, nil
 }
@@ -258,8 +267,12 @@ func (q *Queue[T]) getMustWait() bool { return q.queued.len() == 0 && !q.closed 
 // ends. Like advance, it returns the current time, or 0 if it did not read the
 // clock.
 func (q *Queue[T]) waitForItem(ctx context.Context) (now instant) {
-	stop := context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })
-	defer stop()
+	// AfterFunc allocates even for a context that cannot end, such as that of Get.
+	if ctx.Done() != nil {
+		stop := context.AfterFunc(ctx, func() { q.broadcast(&q.ready) })
+		defer stop()
+	}
+
 	for q.getMustWait() && ctx.Err() == nil {
 		q.ready.Wait()
 		now = q.advance()

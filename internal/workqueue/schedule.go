@@ -238,7 +238,7 @@ func (q *Queue[T]) requestLater(e *entry[T], r request) {
 		e.next.wantedNow = false
 		q.delayUntil(e, r.due, r.due)
 	case e.next.state == delayed:
-		q.delayUntil(e, min(r.due, e.next.at), min(r.due, e.next.latest))
+		q.delayUntil(e, min(r.due, e.due), min(r.due, e.latestDue))
 	default:
 		// The delivery is due already, which is earlier than r asks for.
 	}
@@ -283,7 +283,7 @@ func (q *Queue[T]) requestNow(e *entry[T], r request, now instant) {
 func (q *Queue[T]) debounce(e *entry[T], now instant) {
 	latest := now + maxDebounces*q.options.Debounce
 	if e.next.state == delayed {
-		latest = min(latest, e.next.latest)
+		latest = min(latest, e.latestDue)
 	}
 	q.delayUntil(e, min(now+q.options.Debounce, latest), latest)
 }
@@ -291,8 +291,9 @@ func (q *Queue[T]) debounce(e *entry[T], now instant) {
 // delayUntil makes a delivery wait until due. Debounce may later postpone it,
 // but not beyond latest.
 func (q *Queue[T]) delayUntil(e *entry[T], due, latest instant) {
-	e.next.latest = latest
-	if e.next.state == delayed && e.next.at == due {
+	q.ensureDetails(e)
+	e.latestDue = latest
+	if e.next.state == delayed && e.due == due {
 		// The entry keeps its place among those that are due at the same time.
 		return
 	}
@@ -300,7 +301,7 @@ func (q *Queue[T]) delayUntil(e *entry[T], due, latest instant) {
 	q.withdraw(e)
 	q.noteArrival(e)
 	e.next.state = delayed
-	e.next.at = due
+	e.due = due
 	heap.Push(&q.delayed, e)
 	q.setTimer()
 }
@@ -309,7 +310,9 @@ func (q *Queue[T]) delayUntil(e *entry[T], due, latest instant) {
 // or for Options.RetryLimit first. since is when it became due. The entry must
 // be in no readyQueue, and not in Queue.delayed.
 func (q *Queue[T]) makeDue(e *entry[T], since instant) {
-	e.next.at = since
+	if q.timed {
+		e.due = since
+	}
 
 	// Two workers must never have the same item, so this one waits for Done.
 	if e.processing {

@@ -113,7 +113,7 @@ type Entry[T comparable] struct {
 	// Loop is the hot loop that the item is in, if any.
 	Loop Loop
 
-	sequence uint64 // delivery.sequence, which orders equal values of Due
+	sequence uint64 // details.sequence, which orders equal values of Due
 }
 
 // Snapshot is the content of a queue at one moment.
@@ -152,7 +152,7 @@ func (q *Queue[T]) statsLocked() Stats {
 	s.Delayed = q.delayed.Len() + q.limited.len()
 	s.Processing = q.processing.len
 	if oldest := q.queued.byAge.first; oldest != nil && q.timed {
-		s.OldestQueued = q.toTime(oldest.value.next.at)
+		s.OldestQueued = q.toTime(oldest.due)
 	}
 	return s
 }
@@ -209,8 +209,8 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 		Waiting: e.isWaiting,
 	}
 	if e.next.state == delayed || s.Limited {
-		s.Due = q.toTime(e.next.at)
-		s.sequence = e.next.sequence
+		s.Due = q.toTime(e.due)
+		s.sequence = e.sequence
 	}
 
 	if f := e.failure; f != nil {
@@ -228,7 +228,7 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 	s.Lane = h.laneName
 	s.Loop = q.loopOf(e)
 	if e.next.state == queued {
-		s.Queued = q.toTime(e.next.at)
+		s.Queued = q.toTime(e.due)
 	}
 	if e.processing {
 		s.Started = q.toTime(h.started)

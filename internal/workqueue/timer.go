@@ -21,18 +21,18 @@ func (q *Queue[T]) advance() instant {
 	}
 
 	now := q.now()
-	for q.delayed.Len() > 0 && q.delayed.first().next.at <= now {
+	for q.delayed.Len() > 0 && q.delayed.first().due <= now {
 		e := q.delayed.first()
 		q.withdraw(e)
 		q.moveToBack(e)
-		q.makeDue(e, e.next.at)
+		q.makeDue(e, e.due)
 	}
 
 	q.admitRetries(now)
 
 	// Forget the idle entries that the Pace no longer needs.
-	for q.resting.first != nil && !q.isResting(q.resting.first.value.history, now) {
-		q.dropEntry(q.resting.first.value)
+	for q.resting.first != nil && !q.isResting(q.resting.first.history, now) {
+		q.dropEntry(q.resting.first)
 	}
 	return now
 }
@@ -77,7 +77,7 @@ func (q *Queue[T]) admitRetries(now instant) {
 		q.token = token{}
 		e := q.limited.pop(now)
 		q.limited.settle(e.history, retryCharge, now)
-		e.next.at = now
+		e.due = now
 		q.enqueue(e)
 	}
 }
@@ -106,7 +106,7 @@ func (q *Queue[T]) nextTimerDue() instant {
 
 	due := instant(never)
 	if q.delayed.Len() > 0 {
-		due = q.delayed.first().next.at
+		due = q.delayed.first().due
 	}
 	if q.limited.len() > 0 {
 		// The token's time may be 0, but returning 0 would mean no timer.
@@ -116,7 +116,7 @@ func (q *Queue[T]) nextTimerDue() instant {
 		// The oldest entry could be dropped after one Pace.Rest. Waiting twice
 		// as long lets one call of advance drop all entries of that period,
 		// where otherwise the timer would fire for each of them.
-		due = min(due, first.value.history.ended+2*q.options.Pace.Rest)
+		due = min(due, first.history.ended+2*q.options.Pace.Rest)
 	}
 
 	if due == never {
@@ -162,6 +162,6 @@ func (q *Queue[T]) onTimer() {
 type delayHeap[T comparable] struct{ entryHeap[T] }
 
 func (d *delayHeap[T]) Less(i, j int) bool {
-	a, b := &d.entryHeap[i].next, &d.entryHeap[j].next
-	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence)) < 0
+	a, b := d.entryHeap[i], d.entryHeap[j]
+	return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.sequence, b.sequence)) < 0
 }

@@ -7,18 +7,19 @@ import (
 
 // Turns is the order of a Queue with Options.Lane, without the rest of that queue. It
 // is for a caller that merges and delays items itself, and so never pushes an item that
-// is queued or being processed. It is safe for concurrent use.
+// is queued or being processed. The caller must serialize its calls of Len, Push and Pop,
+// as client-go's queue does. Done may be called at any time.
 //
 // A lane is first in, first out here, so readyQueue need not know all of its items. Only
 // the first two get an entry, which is many times larger than an item. Two are needed
 // because a lane that is left without entries counts as idle.
 type Turns[T comparable] struct {
 	start time.Time // as Queue.start
+	len   int       // Done does not use it, so it needs no lock
 
 	mu       sync.Mutex // guards the fields below
-	len      int
 	ready    readyQueue[T]
-	sequence uint64 // the highest delivery.sequence so far
+	sequence uint64 // the highest details.sequence so far
 
 	// waiting holds the items without an entry by their lane, the oldest first. No slice
 	// is empty, and each of these lanes has entriesOfLane entries.
@@ -41,11 +42,7 @@ func NewTurns[T comparable]() *Turns[T] {
 }
 
 // Len returns the number of items that were pushed and not popped.
-func (t *Turns[T]) Len() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.len
-}
+func (t *Turns[T]) Len() int { return t.len }
 
 // Push appends an item to a lane.
 func (t *Turns[T]) Push(item T, laneName string) {
@@ -57,24 +54,35 @@ func (t *Turns[T]) Push(item T, laneName string) {
 		*items = append(*items, item)
 		return
 	}
-	if l := t.ready.changes.lanes[laneID{name: laneName}]; l != nil && l.entries.Len() == entriesOfLane {
+	if t.isFull(laneName) {
 		t.waiting[laneName] = &[]T{item}
 		return
 	}
 	t.addEntry(item, laneName)
 }
 
+// isFull reports whether a lane has entriesOfLane entries.
+func (t *Turns[T]) isFull(laneName string) bool {
+	// A queue that keeps up with its items does without the lookup.
+	if t.ready.len() < entriesOfLane {
+		return false
+	}
+	l := t.ready.changes.lanes[laneID{name: laneName}]
+	return l != nil && l.entries.Len() == entriesOfLane
+}
+
 func (t *Turns[T]) addEntry(item T, laneName string) {
 	e := t.spare
 	t.spare = nil
 	if e == nil {
-		e = &entry[T]{history: new(history[T])}
+		e = newTimedEntry[T]()
 	}
 
 	t.sequence++
 	e.item = item
-	e.next = delivery{class: Change, sequence: t.sequence}
-	*e.history = history[T]{laneName: laneName}
+	e.next.class = Change
+	e.sequence = t.sequence
+	e.history.laneName = laneName
 	t.ready.push(e)
 }
 
@@ -115,5 +123,6 @@ func (t *Turns[T]) Done(item T) {
 
 	now := time.Since(t.start)
 	t.ready.settle(e.history, now-e.history.started, now)
+	e.reset()
 	t.spare = e
 }
