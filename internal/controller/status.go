@@ -158,19 +158,30 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	expected := stats.Queued + stats.Delayed + stats.Processing + stats.Parked
 	keys := slices.Grow([]telemetry.KeyStatus(nil), expected)
 
-	seen := make(map[Key]bool, expected) // the first state that is added for a key wins
-	add := func(k Key, s telemetry.KeyStatus) {
-		if k.Resource != resource || seen[k] {
+	// The first state that is added for a key wins. Usually no key can come twice, so
+	// seen is filled only on demand.
+	var seen map[watch.Key]bool
+	isListed := func(k Key) bool {
+		if seen == nil {
+			seen = make(map[watch.Key]bool, expected)
+		}
+		for _, s := range keys[len(seen):] {
+			seen[s.Key] = true
+		}
+		return seen[k.Key]
+	}
+	add := func(k Key, s telemetry.KeyStatus, mayBeListed bool) {
+		if k.Resource != resource || mayBeListed && isListed(k) {
 			return
 		}
-		seen[k] = true
 		s.Key = k.Key
 		c.reporter.Describe(k, &s)
 		keys = append(keys, s)
 	}
 
 	for k, s := range keystatus.All(c.pool) {
-		add(k, s)
+		// A key that is parked during the loop comes again at its end.
+		add(k, s, s.State == telemetry.Parked)
 	}
 
 	// With leader election, a key may also belong to another process, or wait for
@@ -186,7 +197,7 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 			// The key is idle, unless the queue has it.
 		case term.hasTerm:
 			// A term begins by queueing every key.
-			add(k, telemetry.KeyStatus{State: telemetry.Queued})
+			add(k, telemetry.KeyStatus{State: telemetry.Queued}, true /* may be listed */)
 		default:
 			holder := status.Leases[shard].Holder
 			if holder == status.Identity {
@@ -194,7 +205,7 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 				// so there is nobody to point to.
 				holder = ""
 			}
-			add(k, telemetry.KeyStatus{State: telemetry.Elsewhere, Holder: holder})
+			add(k, telemetry.KeyStatus{State: telemetry.Elsewhere, Holder: holder}, true /* may be listed */)
 		}
 	}
 	return keys
