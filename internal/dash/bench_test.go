@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -26,7 +28,8 @@ import (
 )
 
 // BenchmarkOverview_ofFailingKeys asks for the overview once a second, as the page
-// does. It reports the share of a core that this takes, with the garbage collector.
+// does. It reports the share of a core that this takes, with the garbage collector,
+// and by how much the process grows at its peak.
 // The dashboard reuses its results for a while, so run it with -benchtime 90x.
 func BenchmarkOverview_ofFailingKeys(b *testing.B) {
 	for _, keys := range []int{10_000, 100_000} {
@@ -34,16 +37,30 @@ func BenchmarkOverview_ofFailingKeys(b *testing.B) {
 			board := failAll(b, keys)
 			b.ReportAllocs()
 
+			debug.FreeOSMemory()
+			size := processSize()
+			peak := size
+
 			began, cpu := time.Now(), cputime.Used()
 			for b.Loop() {
 				request := httptest.NewRequest(http.MethodGet, "http://localhost/api/state", nil)
 				board.ServeHTTP(httptest.NewRecorder(), request)
+				peak = max(peak, processSize())
 				time.Sleep(time.Second)
 			}
 
 			b.ReportMetric(100*float64(cputime.Used()-cpu)/float64(time.Since(began)), "%core")
+			b.ReportMetric(float64(peak-size)/(1<<20), "peak-MiB")
 		})
 	}
+}
+
+// processSize returns the bytes that the runtime has taken from the system and not
+// returned.
+func processSize() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.Sys - m.HeapReleased
 }
 
 // failAll returns the dashboard of a controller whose keys have all failed once.

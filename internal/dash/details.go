@@ -64,8 +64,8 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 
 	now := time.Now()
 	informers, ids := d.informerList(now)
+	snap := r.snapshotWithObjects() // first, so that the status comes from it too
 	status := r.controllerDocument(now, ids)
-	snap := r.snapshot()
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 
 	// An object that was created after the snapshot has no entry there, and so
@@ -73,7 +73,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(snap.objects, k) {
 		r.invalidateSnapshot()
-		snap = r.snapshot()
+		snap = r.snapshotWithObjects()
 	}
 
 	// Take the key's state from the best source that knows it: the queue, the

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -218,11 +217,6 @@ func describeFailures(code string, groups []*failureGroup) (list []dashapi.Atten
 	return list
 }
 
-// urlWithPath matches a URL from its "://" on, and captures the host. The match
-// includes a closing quote. If that quote stayed next to the host,
-// errorPatterns would take the host for a quoted word and hide it.
-var urlWithPath = regexp.MustCompile(`://([^/\s"]+)[^\s"]*"?`)
-
 // errorPatterns reduces an error to the words that describe its cause. In
 // pattern, URLs lose their paths, and quoted words and IDs become stars. In
 // anonymous, so do the words that contain the key's name or namespace. For the
@@ -232,16 +226,16 @@ var urlWithPath = regexp.MustCompile(`://([^/\s"]+)[^\s"]*"?`)
 //	pattern    sync web-tls job * got 503 from *
 //	anonymous  sync * job * got 503 from *
 func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
-	words := strings.FieldsFunc(urlWithPath.ReplaceAllString(message, " $1"), func(r rune) bool {
-		isAlphanumeric := unicode.IsLetter(r) || unicode.IsDigit(r)
-		return !isAlphanumeric && !strings.ContainsRune(`-_."'`, r)
-	})
+	words := make([]string, 0, 32) // most errors fit, and then it stays on the stack
+	for word := range strings.FieldsFuncSeq(withoutURLPaths(message), separatesWords) {
+		words = append(words, word)
+	}
 
 	for i, word := range words {
 		// Short numbers stay, because 403 and 503 are different causes.
 		const longestCode = 3
-		isID := len(word) > longestCode && strings.ContainsAny(word, "0123456789")
-		isQuoted := strings.Trim(word, `"'`) != word
+		isID := len(word) > longestCode && strings.ContainsFunc(word, isASCIIDigit)
+		isQuoted := isQuote(word[0]) || isQuote(word[len(word)-1])
 		if isID || isQuoted {
 			words[i] = "*"
 		}
@@ -255,6 +249,57 @@ func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
 	}
 	return pattern, strings.Join(words, " ")
 }
+
+// withoutURLPaths replaces each URL, from its "://" on, by a space and its host. A
+// regular expression would take as long as all the rest of errorPatterns.
+func withoutURLPaths(text string) string {
+	before, rest, hasURL := strings.Cut(text, "://")
+	if !hasURL {
+		return text
+	}
+
+	var result strings.Builder
+	result.Grow(len(text))
+	for hasURL {
+		result.WriteString(before)
+		result.WriteByte(' ')
+
+		host := rest[:indexOrEnd(rest, "/"+urlEnds)]
+		if host != "" {
+			result.WriteString(host)
+
+			// If a closing quote stayed next to the host, errorPatterns would take the
+			// host for a quoted word and hide it.
+			rest = strings.TrimPrefix(rest[indexOrEnd(rest, urlEnds):], `"`)
+		}
+		before, rest, hasURL = strings.Cut(rest, "://")
+	}
+	result.WriteString(before)
+	return result.String()
+}
+
+// urlEnds holds the characters that end a URL in an error.
+const urlEnds = "\" \t\n\f\r"
+
+// indexOrEnd is like strings.IndexAny, but returns the length of text instead of -1.
+func indexOrEnd(text, chars string) int {
+	if i := strings.IndexAny(text, chars); i >= 0 {
+		return i
+	}
+	return len(text)
+}
+
+func separatesWords(r rune) bool {
+	switch r {
+	case '-', '_', '.', '"', '\'':
+		return false
+	}
+	return !unicode.IsLetter(r) && !unicode.IsDigit(r)
+}
+
+func isASCIIDigit(r rune) bool { return '0' <= r && r <= '9' }
+
+func isQuote(c byte) bool { return c == '"' || c == '\'' }
 
 // hasName reports whether a word is a name, or is made from it, as web-tls and
 // web.shop.svc are from web.

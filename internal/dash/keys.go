@@ -86,7 +86,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 // visit must not modify its argument, which may belong to a shared snapshot.
 // Nor may it keep the argument, which may be reused for the next key.
 func (r *recorder) forEachKey(visit func(*keyEntry)) {
-	snap := r.snapshot()
+	snap := r.snapshotWithObjects()
 	for i := range snap.keys {
 		visit(&snap.keys[i])
 	}

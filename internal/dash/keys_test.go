@@ -20,6 +20,7 @@ import (
 type many struct {
 	keys    []telemetry.KeyStatus
 	objects []watch.Key
+	listed  int // the calls of Objects
 }
 
 func newMany(n int) *many {
@@ -57,6 +58,7 @@ func (m *many) Status() telemetry.Status {
 func (m *many) Keys() []telemetry.KeyStatus { return slices.Clone(m.keys) }
 
 func (m *many) Objects(yield func(watch.Key) bool) {
+	m.listed++
 	for _, k := range m.objects {
 		if !yield(k) {
 			return

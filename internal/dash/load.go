@@ -15,15 +15,24 @@ import (
 // maxLoadRows limits the namespaces and the writers that a Load names.
 const maxLoadRows = 5
 
-// loadCache holds the newest Load, because computing one visits all keys and
-// all cached objects.
+// loadCache holds the newest Load, because computing one visits all namespaces,
+// and at times all cached objects.
 type loadCache struct {
 	// mu is held while a Load is computed, so that concurrent requests wait for
 	// one result instead of each computing their own.
 	mu       sync.Mutex
 	document dashapi.Load
 	expires  time.Time // zero until the first Load is computed
+
+	// bytes holds the size of the cached objects by namespace, until bytesExpire.
+	bytes       map[string]int
+	bytesExpire time.Time
 }
+
+// bytesCacheTime is for how long loadCache.bytes is reused for each cached object,
+// up to maxCacheTime. That is longer than the rest of a Load is reused, because the
+// sizes change slowly, and take most of the time.
+const bytesCacheTime = 250 * time.Microsecond
 
 // loadDocument returns a recent Load. A result is reused for its cacheTime.
 func (d *Dashboard) loadDocument() dashapi.Load {
@@ -41,7 +50,7 @@ func (d *Dashboard) loadDocument() dashapi.Load {
 	return load
 }
 
-// measureLoad computes a new Load.
+// measureLoad computes a new Load. The caller holds load.mu.
 func (d *Dashboard) measureLoad(now time.Time) dashapi.Load {
 	var load dashapi.Load
 	load.Namespaces, load.Others = d.loadByNamespace(now).heaviest()
@@ -92,24 +101,44 @@ func (d *Dashboard) loadByNamespace(now time.Time) *namespaceLoads {
 	// running one that lies within recentWindow, and count the queued keys.
 	controllers, _ := d.controllersAndInformers()
 	for _, r := range controllers {
-		keys := r.snapshot().keys
-		for i := range keys {
-			switch k := &keys[i]; k.State {
-			case queued:
-				loads.getOrAdd(k.name.Namespace).Waiting++
-			case running:
-				elapsed := min(now.Sub(k.Since), recentWindow)
-				loads.getOrAdd(k.name.Namespace).WorkerTime += elapsed.Seconds()
-			}
+		snap := r.snapshot()
+		for namespace, keys := range snap.queuedByNamespace {
+			loads.getOrAdd(namespace).Waiting += keys
+		}
+		for _, k := range snap.runningKeys() {
+			elapsed := min(now.Sub(k.Since), recentWindow)
+			loads.getOrAdd(k.name.Namespace).WorkerTime += elapsed.Seconds()
 		}
 	}
 
-	for _, informer := range d.readableInformers() {
-		for object := range informer.All {
-			loads.getOrAdd(object.Key().Namespace).Bytes += object.Size()
-		}
+	for namespace, bytes := range d.bytesByNamespace(now) {
+		loads.getOrAdd(namespace).Bytes = bytes
 	}
 	return loads
+}
+
+// bytesByNamespace returns loadCache.bytes, which it renews if they have expired.
+func (d *Dashboard) bytesByNamespace(now time.Time) map[string]int {
+	if now.Before(d.load.bytesExpire) {
+		return d.load.bytes
+	}
+
+	sizes := map[string]int{}
+	objects := 0
+	for _, informer := range d.readableInformers() {
+		for object := range informer.All {
+			sizes[object.Key().Namespace] += object.Size()
+			objects++
+		}
+	}
+
+	// As in getOrAdd, the names must not keep their objects in memory.
+	d.load.bytes = make(map[string]int, len(sizes))
+	for namespace, size := range sizes {
+		d.load.bytes[strings.Clone(namespace)] = size
+	}
+	d.load.bytesExpire = now.Add(min(time.Duration(objects)*bytesCacheTime, maxCacheTime))
+	return d.load.bytes
 }
 
 // readableInformers returns the informers whose cached objects can be iterated.

@@ -32,8 +32,11 @@ type controllerSnapshot struct {
 	fights      []telemetry.Fight  // objects in which another writer undoes its changes
 	moves       []membership.Move  // the last changes of the holders of its Leases
 
-	// objects holds the keys of all cached objects of the controller's own kind.
-	objects []watch.Key
+	// objects holds the keys of all cached objects of the controller's own kind, if
+	// hasObjects is set: see snapshotWithObjects.
+	objects    []watch.Key
+	hasObjects bool
+
 	// keys holds the keys that are not idle, for example because they are queued,
 	// running or failing. Such a key need not have an object.
 	keys []keyEntry
@@ -42,6 +45,8 @@ type controllerSnapshot struct {
 	// notable holds those of keys that are running, stuck, waiting or slowed down. The
 	// overview looks for these several times a second, and they are usually few.
 	notable []*keyEntry
+	// queuedByNamespace counts those of keys that are queued.
+	queuedByNamespace map[string]int
 	// failures holds those of keys that are failing.
 	failures []*similarFailures
 	// missing holds the keys whose reconciles have tried to read an object that is
@@ -72,6 +77,10 @@ type snapshotCache struct {
 	// result. It is acquired before recorder.mu.
 	mu     sync.Mutex
 	newest *controllerSnapshot // nil at first, and after invalidateSnapshot
+
+	// objectsUsed is set if snapshotWithObjects has returned the last snapshot. The
+	// next one then gets objects too, so that it need not be taken twice.
+	objectsUsed bool
 }
 
 // A result is reused for costFactor times as long as it took to make, within these
@@ -88,18 +97,38 @@ func cacheTime(took time.Duration) time.Duration {
 	return min(max(minCacheTime, costFactor*took), maxCacheTime)
 }
 
-// snapshot returns a snapshot of the controller. It may be slightly old.
+// snapshot returns a snapshot of the controller. It may be slightly old, and may
+// lack the objects.
 func (r *recorder) snapshot() *controllerSnapshot {
 	r.snapshots.mu.Lock()
 	defer r.snapshots.mu.Unlock()
 
-	now := time.Now()
-	if cached := r.snapshots.newest; cached != nil && !cached.hasExpired(now) {
-		return cached
+	if cached := r.snapshots.newest; cached == nil || cached.hasExpired(time.Now()) {
+		r.renewSnapshot(r.snapshots.objectsUsed)
 	}
-
-	r.snapshots.newest = r.takeSnapshot(now)
 	return r.snapshots.newest
+}
+
+// snapshotWithObjects is like snapshot, but the result has the objects. The overview
+// does without them, because there may be far more objects than keys that are not idle.
+func (r *recorder) snapshotWithObjects() *controllerSnapshot {
+	r.snapshots.mu.Lock()
+	defer r.snapshots.mu.Unlock()
+
+	cached := r.snapshots.newest
+	if cached == nil || !cached.hasObjects || cached.hasExpired(time.Now()) {
+		r.renewSnapshot(true /* with objects */)
+	}
+	r.snapshots.objectsUsed = true
+	return r.snapshots.newest
+}
+
+// renewSnapshot replaces the newest snapshot. The caller holds snapshots.mu.
+func (r *recorder) renewSnapshot(withObjects bool) {
+	// The collector may free the old snapshot while the new one is taken.
+	r.snapshots.newest = nil
+	r.snapshots.newest = r.takeSnapshot(time.Now(), withObjects)
+	r.snapshots.objectsUsed = false
 }
 
 // hasExpired reports whether a snapshot is too old to be reused.
@@ -123,10 +152,13 @@ func (r *recorder) dropOutdatedSnapshot() {
 }
 
 // takeSnapshot returns a new snapshot of the controller.
-func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
+func (r *recorder) takeSnapshot(now time.Time, withObjects bool) *controllerSnapshot {
 	// Read the objects before the keys. Otherwise an object that is added in
 	// between would have no key, and seem to be done.
-	objects := slices.Collect(r.controller.Objects)
+	var objects []watch.Key
+	if withObjects {
+		objects = slices.Collect(r.controller.Objects)
+	}
 	status := r.controller.Status()
 	keys := r.controller.Keys()
 
@@ -138,6 +170,7 @@ func (r *recorder) takeSnapshot(now time.Time) *controllerSnapshot {
 		fights:      status.Fights,
 		moves:       status.Replicas.Moves,
 		objects:     objects,
+		hasObjects:  withObjects,
 		lastRuns:    map[watch.Key]*finishedRun{},
 		status: dashapi.Controller{
 			Name:         r.name,
@@ -177,6 +210,7 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 	doc := &s.status
 	s.keys = make([]keyEntry, len(keys))
 	s.keyIndex = make(map[watch.Key]int, len(keys))
+	s.queuedByNamespace = map[string]int{}
 	for i, k := range keys {
 		entry := newKeyEntry(&k, doc.ObjectKind)
 		if k.State == telemetry.Queued && !status.LengthOnly {
@@ -193,6 +227,9 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 		s.keys[i] = entry
 		s.keyIndex[k.Key] = i
 		countKey(&doc.Keys, &s.keys[i])
+		if entry.State == queued {
+			s.queuedByNamespace[k.Key.Namespace]++
+		}
 
 		isActive := entry.State == running || entry.State == waiting
 		if isActive || entry.Stuck || entry.loop != nil {
