@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -299,12 +300,54 @@ func TestRun_survivesEachOutageThatClientGoSurvives(t *testing.T) {
 	}
 }
 
-func TestRun_takesNoLeaseOnAServerThatIsTooSlowToKeepIt(t *testing.T) {
-	withShards(t, "", func(_ *testing.T, f *fleet) {
-		f.server.Inject(harktest.Fault{Resource: "leases", Delay: 7 * time.Second})
-		a := f.add("a", nil)
-		time.Sleep(5 * time.Minute)
-		f.wantTerms("a", 0)
-		f.wantRunning(a)
-	})
+func TestRun_takesNoLeaseOnAServerThatIsTooSlowForClientGo(t *testing.T) {
+	for _, latency := range []time.Duration{5500 * time.Millisecond, 7 * time.Second} {
+		withShards(t, latency.String(), func(_ *testing.T, f *fleet) {
+			f.server.Inject(harktest.Fault{Resource: "leases", Delay: latency})
+			a := f.add("a", nil)
+			time.Sleep(5 * time.Minute)
+			f.wantTerms("a", 0)
+			f.wantRunning(a)
+		})
+	}
+}
+
+// The better periods are long enough to take a Lease, and the worse ones to lose it.
+func TestRun_takesNoLeaseWhileSomeRequestsTimeOut(t *testing.T) {
+	const troubleLasts = 4 * time.Minute
+	for name, c := range map[string]struct{ laterLatency, leadsWithin time.Duration }{
+		"then quick": {laterLatency: time.Millisecond, leadsWithin: 4 * time.Second},
+		"then slow":  {laterLatency: 4500 * time.Millisecond, leadsWithin: 22 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				latency := func() time.Duration {
+					switch age := time.Since(began); {
+					case age >= troubleLasts:
+						return c.laterLatency
+					case age%(25*time.Second) > 19*time.Second:
+						return 3 * time.Second
+					}
+					return 7 * time.Second
+				}
+				w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+					if err := sleep.For(r.Context(), latency()); err != nil {
+						return nil, err
+					}
+					return next.RoundTrip(r)
+				})
+				e := must.Get(election.New(w.Client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet}))
+
+				ctx, cancel := context.WithTimeout(t.Context(), troubleLasts+time.Minute)
+				defer cancel()
+				leads := make(chan time.Duration, 1)
+				rig.Must(t, e.Lead(ctx, func(context.Context, int) { leads <- time.Since(began) - troubleLasts }))
+				close(leads)
+				if after, ok := <-leads; !ok || after < 0 || after > c.leadsWithin {
+					t.Errorf("leads: %t, %v after the last trouble; want at most %v", ok, after, c.leadsWithin)
+				}
+			})
+		})
+	}
 }

@@ -225,6 +225,10 @@ func TestReplicas_workOnASlowServer(t *testing.T) {
 			}
 		})
 
+		// A standby has the shorter timeout of controller-runtime.
+		if slow.Delay > 5*time.Second {
+			continue
+		}
 		withShards(t, fmt.Sprint("take and release ", slow.Delay), func(t *testing.T, f *fleet) {
 			f.server.Inject(slow)
 			a := f.add("a", nil)

@@ -69,6 +69,10 @@ type Machine struct {
 	// lastAcquire is when the last Acquire was sent. It is zero after a Release.
 	lastAcquire time.Time
 
+	// distrustUntil is set by HandleTimeout, and cleared by a quick response. Before
+	// that time, this process does not take a Lease that is not its own.
+	distrustUntil time.Time
+
 	// The right to work.
 
 	// holdsFrom is when the last acknowledged Acquire was sent. The process may

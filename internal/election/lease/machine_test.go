@@ -3,6 +3,7 @@ package lease
 import (
 	"cmp"
 	"math"
+	"slices"
 	"testing"
 	"time"
 )
@@ -101,6 +102,28 @@ func TestMachine_takesALeaseThatWasNotRenewed(t *testing.T) {
 		request.Record.Version != annotated.Version ||
 		request.Record.Transitions != 1 {
 		t.Errorf("got request %+v", request)
+	}
+}
+
+func TestMachine_takesNoLeaseSoonAfterATimeout(t *testing.T) {
+	for latency, want := range map[float64]time.Time{1: at(17), 3: at(24)} {
+		_, record := holder(t)
+		b := New("b", "", times)
+		b.nextWatched(at(0))
+		b.answer(at(0), record)
+		b.HandleTimeout(at(14))
+
+		// The Lease has expired. b reads it, although its watch works.
+		if request, _ := b.nextWatched(at(16)); request.Action != Read {
+			t.Fatalf("got request %+v", request)
+		}
+		now := at(16 + latency)
+		b.answer(now, record)
+
+		action, due := b.nextWriteDue(now)
+		if action != Acquire || !slices.MaxFunc([]time.Time{due, now}, time.Time.Compare).Equal(want) {
+			t.Errorf("after a response in %v s: got action %v at %v; want it at %v", latency, action, due, want)
+		}
 	}
 }
 

@@ -36,6 +36,9 @@ func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	if request == m.pending {
 		m.pending = Request{}
 	}
+	if now.Sub(request.Sent) < m.times.Retry {
+		m.distrustUntil = time.Time{}
+	}
 
 	// The request carries the version that was known when it was sent. If that is
 	// still the known one, no other record has arrived meanwhile.
@@ -75,6 +78,15 @@ func (m *Machine) HandleFailure(request Request) bool {
 	m.mustRead = true
 	return true
 }
+
+// HandleTimeout must be called in addition to HandleFailure for each request that
+// has timed out, also for a read. The machine then takes no Lease until the server
+// has answered quickly, or no request has timed out for Times.Deadline.
+//
+// On a slow server, one timeout can cost the holder its Lease. If only some requests
+// time out, one of the many attempts to take the Lease would soon succeed. The
+// process would begin to work, lose the Lease again, and have to end.
+func (m *Machine) HandleTimeout(now time.Time) { m.distrustUntil = now.Add(m.times.Deadline) }
 
 // HandleConflict handles a write that the server refused because the Lease has
 // changed. If the machine was still waiting for that write, it has not seen the
