@@ -163,7 +163,7 @@ func (w *world) newElector() *replicas.Elector {
 func (w *world) createLeases() {
 	elector := w.newElector()
 	opaque.Unwrap(elector).
-		Join(func(_ context.Context, term *membership.Term) { <-term.Ending() }).
+		Join(func(_ context.Context, term membership.Term) { <-term.Ending() }).
 		SetReady(nil)
 
 	ctx, cancel := context.WithTimeout(w.t.Context(), 2*leasePeriod)

@@ -29,7 +29,7 @@
 //	idle      not dirty. A change, a resync, RequeueAll, Enqueue or a new term
 //	          makes it queued or delayed.
 //	queued    dirty. It waits for a worker. Then it is running, or deferred if
-//	          the gate is closed.
+//	          its term is catching up.
 //	delayed   dirty from a later time on: after a failure, RequeueAfter, a
 //	          resync or Enqueue with a delay, or by the queue's Debounce or
 //	          Pace. That time makes it queued. Another writer's change or
@@ -45,7 +45,7 @@
 //	          alone, as it does a key that waits for its retry. Of the parked
 //	          keys without an object, all but the newest 1,000 become idle, unless
 //	          they have been woken.
-//	deferred  due while the gate of its term is closed: see Term.deferred. It is
+//	deferred  due while its term is catching up: see Term.deferred. It is
 //	          queued when the term opens.
 //
 // A change that a reconcile has made to its own object does not end its backoff:
@@ -60,13 +60,12 @@
 //
 // # The states of a term
 //
-// Without Options.Replicas there is one Term. With Options.Replicas, a term
-// begins with a grant: a Lease that is held without a gap. (Package election
-// calls that a term too.)
+// Without Options.Replicas there is one Term. With Options.Replicas, there is one
+// for each period in which a Lease is held without a gap.
 //
 //	catchingUp  The process makes its caches current if it has taken a Lease,
 //	            and queues every key. Then the term is open. It ends if the
-//	            grant ends first.
+//	            Lease ends first.
 //	open        Reconciles start. A lost Lease cancels them and ends the term.
 //	            A stop or a hand-over closes it.
 //	closing     The term waits for its running reconciles, and ends. See also
@@ -89,7 +88,7 @@
 // Each state has one owner. An owner calls only those below it, and none of them
 // knows the Controller.
 //
-//	Controller       the life cycle, the loop of the terms (lead.go), and the
+//	Controller       the life cycle, the steps of a term (lead.go), and the
 //	                 steps of a worker (reconcile.go). It has no lock.
 //	readiness        whether this process should have Leases
 //	catchUps         making the caches current for a new term
@@ -104,7 +103,7 @@
 //
 // Each worker is a goroutine, which calls Reconcile and the observers' hooks. The
 // event handler of each source has one, which calls the user's filters and mappings.
-// One for each shard runs its terms, one follows the scope, the mapper has four, and
+// One runs each term, one follows the scope, the mapper has four, and
 // one serves each channel that keys wait for. With Options.Replicas, two more report
 // readiness and leave the Elector, and a new term starts one for each informer.
 package controller

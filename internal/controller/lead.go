@@ -8,8 +8,8 @@ import (
 	"github.com/gocampus/hark/internal/support/chans"
 )
 
-// Each shard has a goroutine, which takes one term after the other through its
-// states. The Elector passes it a Lease for each.
+// This file takes a term through its states. The Elector calls runTerm for each
+// Lease that this process gets, in a goroutine of its own.
 
 // TermListener is implemented by a layer (a wrapper around Reconcile) that
 // keeps state for the keys of a term. The terms of different shards call it
@@ -22,82 +22,52 @@ type TermListener interface {
 	TermEnded(*Term)
 }
 
-// lead passes a Lease from the Elector to runShard, and blocks until the term
-// is done with it, because the Elector may release the Lease as soon as lead
-// returns.
-func (c *Controller) lead(ctx context.Context, lease *membership.Term) {
-	ctx, giveUp := context.WithCancelCause(ctx)
-	defer giveUp(election.ErrHandedOver)
-
-	g := &grant{lease: lease, ctx: ctx, giveUp: giveUp, done: make(chan struct{})}
-	select {
-	case c.grants[lease.Shard] <- g:
-		<-g.done
-	case <-c.stopping:
-	}
-}
-
-// runShard runs the terms of a shard, one after the other, until the controller
-// stops.
-func (c *Controller) runShard(ctx context.Context, shard int) {
-	if c.options.Replicas == nil {
-		c.runTerm(ctx, shard, &grant{ctx: ctx, done: make(chan struct{})})
-		return
-	}
-
-	for {
-		select {
-		case g := <-c.grants[shard]:
-			c.runTerm(ctx, shard, g)
-		case <-c.stopping:
-			return
-		}
-	}
-}
-
-// runTerm takes one term through its states.
-func (c *Controller) runTerm(ctx context.Context, shard int, g *grant) {
-	t := c.scheduler.newTerm(shard, g)
-
-	// g.done is closed last, because that lets the Elector release the Lease.
-	defer close(g.done)
+// runTerm runs the term of a Lease, or the only term if lease is nil. It blocks until
+// the term is done with the Lease, because the Elector may release that as soon as it
+// returns. ctx ends when the Lease is lost, and background when Run returns.
+func (c *Controller) runTerm(ctx, background context.Context, lease membership.Term) {
+	t := c.scheduler.newTerm(ctx, lease)
+	defer t.giveUp(election.ErrHandedOver)
 	defer c.endTerm(t)
 
-	if !c.beginTerm(ctx, t) {
+	if !c.beginTerm(background, t) {
 		return
 	}
 	t.open()
-	if g.lease == nil {
+	if t.lease == nil {
 		// Without leader election this is the only term. It has now queued every
 		// key, which is what Synced promises.
 		close(c.synced)
 	}
 
-	if isClean := c.awaitEndOfGrant(g); isClean {
+	select {
+	case <-t.ending():
+	case <-c.stopping:
+	case <-t.ctx.Done():
+	}
+	if isClean := t.ctx.Err() == nil; isClean {
 		c.closeTerm(t)
 		return
 	}
 
 	// The loss of the Lease has cancelled the running reconciles. While they end,
 	// this process is no longer responsible for any key of the shard.
-	c.scheduler.setTerm(shard, nil)
+	c.scheduler.setTerm(t.shard, nil)
 	t.reconciles.Wait()
 	t.reportStuckReconciles()
 }
 
 // beginTerm prepares the term for opening: it brings the caches up to date if there
 // is a Lease, calls the listeners, and queues every key. It returns false if
-// the grant ends or the controller stops first.
+// the Lease ends or the controller stops first.
 func (c *Controller) beginTerm(ctx context.Context, t *Term) bool {
-	g := t.grant
-
 	// The caches may still lack the last writes of the previous leader.
-	if g.lease != nil {
+	if t.lease != nil {
 		select {
 		case <-c.catchUps.start(ctx):
-		case <-g.ending():
+		case <-t.ending():
 			return false
-		case <-g.ctx.Done():
+		case <-t.ctx.Done():
 			return false
 		case <-c.stopping:
 			return false
@@ -105,31 +75,23 @@ func (c *Controller) beginTerm(ctx context.Context, t *Term) bool {
 	}
 
 	for _, l := range c.listeners {
-		l.TermBegins(g.ctx, t)
+		l.TermBegins(t.ctx, t)
 	}
-	if !g.beginWork() {
+
+	// From now on, the loss of its last Lease ends this process. BeginWork refuses a
+	// Lease that is lost, or is being handed over.
+	if t.lease != nil && (t.ctx.Err() != nil || !t.lease.BeginWork()) {
 		return false
 	}
 
 	c.mapper.enqueueObjects(t.Has, t.Reason())
-	if g.lease == nil {
+	if t.lease == nil {
 		c.mapper.enqueueMappedKeys(ctx, t.Has, t.Reason())
 	} else {
 		// After a failover, the term opens without waiting for the mappings.
 		c.mapper.mapForNewTerm(t.shard)
 	}
 	return true
-}
-
-// awaitEndOfGrant waits for a stop, a hand-over or the loss of the Lease. It
-// returns false for the loss.
-func (c *Controller) awaitEndOfGrant(g *grant) (isClean bool) {
-	select {
-	case <-g.ending():
-	case <-c.stopping:
-	case <-g.ctx.Done():
-	}
-	return g.ctx.Err() == nil
 }
 
 // closeTerm lets no further reconcile start, except for those of Finish, and waits
@@ -140,16 +102,13 @@ func (c *Controller) awaitEndOfGrant(g *grant) (isClean bool) {
 // Options.Timeout limits each reconcile. If that is not set, closeTerm itself
 // cancels them after DrainTimeout.
 func (c *Controller) closeTerm(t *Term) {
-	g := t.grant
 	t.setState(closing)
 
-	ctx, cancel := context.WithTimeout(g.ctx, c.options.DrainTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, c.options.DrainTimeout)
 	defer cancel()
 	stopLimit := context.AfterFunc(ctx, func() {
-		// g.giveUp is nil without a Lease. It is not called then, because a term
-		// without a Lease closes only when the controller stops.
 		if c.options.Timeout <= 0 && !chans.IsClosed(c.stopping) {
-			g.giveUp(election.ErrHandedOver)
+			t.giveUp(election.ErrHandedOver)
 		}
 	})
 	defer stopLimit()

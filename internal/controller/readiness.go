@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/client/watcherr"
-	"github.com/gocampus/hark/internal/election/membership"
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
@@ -37,7 +37,7 @@ type readiness struct {
 	sources   *sourceSet
 	scheduler *scheduler
 	catchUps  *catchUps
-	member    membership.Member
+	member    *election.Member
 
 	listFailure listFailure
 	// refreshed is non-nil while sources fail and a Lease is vacant. It is closed

@@ -87,9 +87,8 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	ctx, r.observation = c.reporter.Started(ctx, k, &r.Reconcile)
 
 	// beginReconcile has already asked the term, but it may have closed or lost
-	// its Lease since. g is the grant: the Lease under which the reconcile runs.
-	g := t.enter(r)
-	if g == nil {
+	// its Lease since.
+	if hasEntered := t.enter(r); !hasEntered {
 		return workqueue.Result{}, workqueue.ErrSkipped
 	}
 
@@ -98,12 +97,12 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
-	// With leader election, cancel the reconcile when the grant ends. If the
+	// With leader election, cancel the reconcile when the term ends. If the
 	// reconcile ignores the end of its context, the term stops waiting for it
 	// after stuckLimit. The deferred calls run in reverse order, so the final
 	// cancel does not start that timer.
-	if g.lease != nil {
-		stop := context.AfterFunc(g.ctx, func() { cancel(g.whyEnded()) })
+	if t.lease != nil {
+		stop := context.AfterFunc(t.ctx, func() { cancel(t.whyEnded()) })
 		defer stop()
 		stopLimit := context.AfterFunc(ctx, func() { time.AfterFunc(stuckLimit, r.leaveTerm) })
 		defer stopLimit()
@@ -113,8 +112,8 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 
 	// The reconcile may have failed only because it was cancelled, so its error
 	// counts as an interruption and not as a failure of the key.
-	if err != nil && !g.valid() {
-		return result, interruptedError(err, g.whyEnded())
+	if err != nil && !t.valid() {
+		return result, interruptedError(err, t.whyEnded())
 	}
 	return result, c.scheduler.requeueAfterReads(r, err)
 }

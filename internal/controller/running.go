@@ -9,14 +9,17 @@ import (
 )
 
 // addRunning records a reconcile as running, and returns its term. It returns
-// nil instead if there is no term, or if the term defers the key. Both happen
+// nil instead if there is no term, or if it does not admit the key. Both happen
 // under one lock, so that a term that ends finds every key that it has admitted.
 func (s *scheduler) addRunning(r *Reconcile) *Term {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	t := s.termOf(r.Key)
-	if t == nil || !t.admitOrDefer(r) {
+	if t != nil && t.state == catchingUp {
+		t.deferKey(r.Key, workqueue.AddOptions{Class: r.Class, Lane: r.Lane})
+	}
+	if t == nil || !t.admits(r.Key) {
 		return nil
 	}
 	r.history = s.keys.Begin(r.Key, r, time.Now())

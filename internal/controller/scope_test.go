@@ -569,7 +569,7 @@ func TestDivideCache_syncsIfAShardComesDuringTheFirstList(t *testing.T) {
 
 		// This member stands for a controller that is ready, so the process takes
 		// the Leases.
-		opaque.Unwrap(elector).Join(func(_ context.Context, term *membership.Term) {
+		opaque.Unwrap(elector).Join(func(_ context.Context, term membership.Term) {
 			<-term.Ending()
 		}).SetReady(nil)
 		rig.Settle(time.Minute)

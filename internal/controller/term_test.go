@@ -13,7 +13,6 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -210,9 +209,9 @@ func TestTerm_runsAndForgetsOnlyTheKeysOfItsShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rigWithConfigMaps(t, keyInShard0.Name, keyInShard1.Name)
 		m := startMember(t, w, memberOptions{shards: 2})
-		first := m.grant(membership.Term{Shard: 0})
+		first := m.grant(0)
 		m.seen.Want(t, "a present")
-		m.grant(membership.Term{Shard: 1})
+		m.grant(1)
 		m.seen.Want(t, "b present")
 
 		// The first shard moves away and comes back while both keys are delayed.
@@ -220,7 +219,7 @@ func TestTerm_runsAndForgetsOnlyTheKeysOfItsShard(t *testing.T) {
 		rig.Must(t, m.Enqueue(keyInShard1, time.Minute))
 		first.handOver()
 		rig.WantEqual(t, m.core.Status().Queue.Delayed, 1)
-		m.grant(membership.Term{Shard: 0})
+		m.grant(0)
 		m.seen.Want(t, "a present")
 
 		rig.Settle(time.Minute)
@@ -239,10 +238,10 @@ func TestTerm_queuesTheKeysWithoutObjectsOfItsOwnShard(t *testing.T) {
 			options: hark.Options[corev1.ConfigMap]{Watches: []hark.Watch{rig.Watches(toTeam)}},
 		})
 
-		m.grant(membership.Term{Shard: 0})
+		m.grant(0)
 		m.seen.Want(t, "a absent")
 
-		m.grant(membership.Term{Shard: 1})
+		m.grant(1)
 		m.seen.Want(t, "b absent")
 	})
 }
@@ -253,8 +252,8 @@ func TestTerm_reportsOnlyItsOwnReconcilesAsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		work, _ := hangUntilReleased(t)
 		m := startMember(t, rigWithConfigMaps(t, keyInShard1.Name), memberOptions{shards: 2, work: work})
-		idle := m.grant(membership.Term{Shard: 0})
-		busy := m.grant(membership.Term{Shard: 1})
+		idle := m.grant(0)
+		busy := m.grant(1)
 
 		idle.handOver()
 		if err := m.stop(); !errors.Is(err, hark.ErrUnfinished) {

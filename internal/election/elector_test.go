@@ -46,7 +46,7 @@ import (
 // stops working 12 s after the last renewal, and the Lease expires after 15 s.
 type replica struct {
 	*election.Elector
-	membership.Member
+	*election.Member
 	name    string
 	network *flaky.Network
 	stop    func() error // begins the end of the process and waits for it
@@ -67,7 +67,7 @@ type fleet struct {
 	mu          sync.Mutex
 	working     map[watch.Key]map[string]int
 	runs        map[string]int // that have begun
-	terms       map[string][]*membership.Term
+	terms       map[string][]membership.Term
 	interrupted int // runs whose context ended
 }
 
@@ -85,7 +85,7 @@ func newFleet(t *testing.T) *fleet {
 		server:  harktest.StartWith(t, harktest.Options{InMemory: true}),
 		working: map[watch.Key]map[string]int{},
 		runs:    map[string]int{},
-		terms:   map[string][]*membership.Term{},
+		terms:   map[string][]membership.Term{},
 	}
 }
 
@@ -139,7 +139,7 @@ func (f *fleet) start(name string, run time.Duration, o flaky.Options) *replica 
 	})
 	rig.Must(f.t, err)
 
-	r.Member = r.Elector.Join(func(ctx context.Context, term *membership.Term) { f.lead(ctx, term, r, run) })
+	r.Member = r.Elector.Join(func(ctx context.Context, term membership.Term) { f.lead(ctx, term, r, run) })
 	r.SetReady(f.problem)
 	r.stop = rig.Start(f.t, r)
 	return r
@@ -152,7 +152,7 @@ func (r *replica) Run(ctx context.Context) error {
 }
 
 // lead notes a term, and works in it.
-func (f *fleet) lead(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
+func (f *fleet) lead(ctx context.Context, term membership.Term, r *replica, lasts time.Duration) {
 	f.mu.Lock()
 	f.terms[r.name] = append(f.terms[r.name], term)
 	f.mu.Unlock()
@@ -160,7 +160,7 @@ func (f *fleet) lead(ctx context.Context, term *membership.Term, r *replica, las
 }
 
 // work runs all keys of the shard again and again, until the term ends.
-func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, lasts time.Duration) {
+func (f *fleet) work(ctx context.Context, term membership.Term, r *replica, lasts time.Duration) {
 	term.BeginWork() // if it is refused, the loop ends at once
 	for term.Valid() {
 		select {
@@ -171,7 +171,7 @@ func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, las
 
 		var ends []func()
 		for _, k := range someKeys {
-			if r.ShardOf(k) == term.Shard {
+			if r.ShardOf(k) == term.Shard() {
 				ends = append(ends, f.begin(r.name, k))
 			}
 		}
@@ -195,7 +195,7 @@ func (f *fleet) work(ctx context.Context, term *membership.Term, r *replica, las
 	}
 }
 
-func (f *fleet) termsOf(name string) []*membership.Term {
+func (f *fleet) termsOf(name string) []membership.Term {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.terms[name])
@@ -720,7 +720,7 @@ func testReasonOf(t *testing.T, fault harktest.Fault, shards int, reason string)
 			Logger:    slog.New(slog.NewTextHandler(&logged, nil)),
 		})
 		rig.Must(t, err)
-		r.Join(func(context.Context, *membership.Term) {}).SetReady(nil)
+		r.Join(func(context.Context, membership.Term) {}).SetReady(nil)
 
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)

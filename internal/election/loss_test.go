@@ -119,7 +119,7 @@ func TestRun_goesOnIfTheProcessHasNotWorked(t *testing.T) {
 	withShards(t, "", func(t *testing.T, f *fleet) {
 		// This member is still bringing its caches up to date when its terms end.
 		a := f.add("a", errNoCache)
-		a.Join(func(ctx context.Context, term *membership.Term) {
+		a.Join(func(ctx context.Context, term membership.Term) {
 			select {
 			case <-ctx.Done():
 			case <-term.Ending():
@@ -150,7 +150,7 @@ func TestBeginWork_isRefusedOnceAHandOverHasBegun(t *testing.T) {
 		f := newFleet(t)
 		a := f.add("a", errNoCache)
 		began := make(chan bool, 1)
-		a.Join(func(_ context.Context, term *membership.Term) {
+		a.Join(func(_ context.Context, term membership.Term) {
 			<-term.Ending()
 			began <- term.BeginWork()
 		}).SetReady(nil)

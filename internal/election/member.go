@@ -10,16 +10,16 @@ import (
 	"github.com/gocampus/hark/internal/election/membership"
 )
 
-// member is a controller, or other work, that runs under the Leases of an
-// Elector. It implements membership.Member.
+// Member is a controller, or other work, that runs under the Leases of an
+// Elector.
 //
 // The readiness of all members together decides whether the process competes
 // for Leases or offers its own to others. Package membership states these rules
 // and their reasons, and defines the words shard, term and hand-over.
-type member struct {
+type Member struct {
 	elector *Elector
 	// lead is the function that was passed to Join.
-	lead func(context.Context, *membership.Term)
+	lead func(context.Context, membership.Term)
 
 	// leadCalls counts the running calls of lead. It grows only under Elector.mu
 	// while the member is in Elector.members, so Leave can wait for it safely.
@@ -54,11 +54,11 @@ var (
 // In a hand-over, the Lease is renewed until lead has returned in all members.
 // In both cases, the next term of the shard begins only after these calls have
 // returned.
-func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.Member {
+func (e *Elector) Join(lead func(context.Context, membership.Term)) *Member {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	m := &member{
+	m := &Member{
 		elector: e,
 		lead:    lead,
 		problem: errStarting,
@@ -74,11 +74,14 @@ func (e *Elector) Join(lead func(context.Context, *membership.Term)) membership.
 	return m
 }
 
-// Leave implements membership.Member.
-func (m *member) Leave() {
+// Leave removes the member. It closes Term.Ending of the member's terms, and
+// waits until the member's calls of lead have returned, so calling it from
+// lead would deadlock. The other members keep their terms. Leave may be
+// called more than once.
+func (m *Member) Leave() {
 	e := m.elector
 	e.mu.Lock()
-	e.members = slices.DeleteFunc(e.members, func(other *member) bool { return other == m })
+	e.members = slices.DeleteFunc(e.members, func(other *Member) bool { return other == m })
 
 	// Ask the member to finish the terms that still run. Ending stays open for
 	// one that was lost, because it signals only a clean hand-over.
@@ -109,8 +112,11 @@ func (m *member) Leave() {
 	}
 }
 
-// SetReady implements membership.Member.
-func (m *member) SetReady(problem error) {
+// SetReady tells the Elector whether the member can work. problem is nil if
+// the member's caches are synced and follow the server. Otherwise it says
+// what is wrong, for the LeaseStatus.Message of ReasonNotSynced. Package
+// membership describes the effect on the election. SetReady does not block.
+func (m *Member) SetReady(problem error) {
 	e := m.elector
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -130,7 +136,7 @@ func (m *member) SetReady(problem error) {
 // hasReadyMember reports whether this process could do some work. The caller
 // holds mu.
 func (e *Elector) hasReadyMember() bool {
-	return slices.ContainsFunc(e.members, func(m *member) bool { return m.problem == nil })
+	return slices.ContainsFunc(e.members, func(m *Member) bool { return m.problem == nil })
 }
 
 // notReadyReason returns why this process is not ready, or nil. The caller holds

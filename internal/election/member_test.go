@@ -7,13 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/election/membership"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
 // guest is a further member of a replica.
 type guest struct {
-	membership.Member
+	*election.Member
 	name string
 }
 
@@ -22,7 +23,7 @@ type guest struct {
 func (f *fleet) join(r *replica, run time.Duration) guest {
 	as := &replica{Elector: r.Elector, name: r.name}
 	g := guest{name: r.name + "'s guest"}
-	g.Member = r.Elector.Join(func(ctx context.Context, term *membership.Term) {
+	g.Member = r.Elector.Join(func(ctx context.Context, term membership.Term) {
 		f.mu.Lock()
 		f.terms[g.name] = append(f.terms[g.name], term)
 		f.mu.Unlock()
@@ -196,7 +197,7 @@ func TestLetExpire_outlastsItsMember(t *testing.T) {
 			f := newFleet(t)
 			a := f.add("a", nil)
 			var finished func()
-			m := a.Elector.Join(func(_ context.Context, term *membership.Term) {
+			m := a.Elector.Join(func(_ context.Context, term membership.Term) {
 				<-term.Ending()
 				finished = term.LetExpire()
 			})

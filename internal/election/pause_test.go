@@ -27,8 +27,8 @@ func TestTerm_isInvalidRightAfterAPause(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		terms, causes := make(chan *membership.Term, 1), make(chan error, 1)
-		e.Join(func(ctx context.Context, term *membership.Term) {
+		terms, causes := make(chan membership.Term, 1), make(chan error, 1)
+		e.Join(func(ctx context.Context, term membership.Term) {
 			terms <- term
 			select {
 			case <-ctx.Done():

@@ -35,7 +35,7 @@ func putStoredLeases(t *testing.T, w rig.Rig) (stored []*coordinationv1.Lease) {
 }
 
 // joinStored starts a ready process with the options of those that wrote the Leases.
-func joinStored(t *testing.T, w rig.Rig, stored []*coordinationv1.Lease) (*election.Elector, membership.Member) {
+func joinStored(t *testing.T, w rig.Rig, stored []*coordinationv1.Lease) (*election.Elector, *election.Member) {
 	e := must.Get(election.New(w.Client, election.Options{
 		Namespace: stored[0].Namespace,
 		Name:      stored[0].Name,
@@ -43,7 +43,7 @@ func joinStored(t *testing.T, w rig.Rig, stored []*coordinationv1.Lease) (*elect
 		Identity:  "new",
 		Logger:    rig.Quiet,
 	}))
-	m := e.Join(func(_ context.Context, term *membership.Term) { <-term.Ending() })
+	m := e.Join(func(_ context.Context, term membership.Term) { <-term.Ending() })
 	m.SetReady(nil)
 	rig.Start(t, e)
 	rig.Settle(time.Second)

@@ -130,7 +130,7 @@ func (w *world) keepLease(ctx context.Context, api kubernetes.Interface) {
 // work, so the Elector goes on after a loss too.
 func (w *world) keepHarksLease(ctx context.Context, client *kube.Client, logger *slog.Logger) {
 	elector := must.Get(election.New(client, election.Options{Namespace: "default", Name: "leader", Logger: logger}))
-	elector.Join(func(termCtx context.Context, term *membership.Term) {
+	elector.Join(func(termCtx context.Context, term membership.Term) {
 		select {
 		case <-term.Ending():
 		case <-termCtx.Done():
