@@ -80,14 +80,15 @@ func (o *observedController) Reconcile(
 	// An error may quote a Secret, so collect those that the reconcile sees.
 	if o.versions != nil {
 		call.secrets = new(telemetry.Secrets)
-		ctx = writes.ReportSecrets(ctx, func(secret *wire.Object) {
-			call.secrets.Add(secretKind, secret)
-		})
+		ctx = writes.WithReports(ctx, &writes.Reports{
+			OnSecret: func(secret *wire.Object) { call.secrets.Add(secretKind, secret) },
 
-		// The cache may show a write only after the reconcile has ended, so a hot loop
-		// is recognized by the server's response.
-		resource := report.Kind.GVR.GroupResource()
-		ctx = writes.ReportVersion(ctx, resource, call.key, call.writtenVersion.Store)
+			// The cache may show a write only after the reconcile has ended, so a hot loop
+			// is recognized by the server's response.
+			OnVersion: call.writtenVersion.Store,
+			Resource:  report.Kind.GVR.GroupResource(),
+			Key:       call.key,
+		})
 	}
 
 	for _, hooks := range o.hooks {

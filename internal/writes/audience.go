@@ -15,7 +15,7 @@ const (
 	// ForDropIns means the informers behind the interfaces of client-go. They show
 	// writes early only if the program has asked for that.
 	ForDropIns
-	// ForNobody leaves the hub to serve FindHub, ReportSecrets and ReportVersion.
+	// ForNobody leaves the hub to serve FindHub and WithReports.
 	ForNobody
 )
 
