@@ -28,8 +28,6 @@ type RequestInfo struct {
 	Namespace   string // "" for all namespaces, or a cluster-scoped resource
 	Name        string // "" for a collection
 	Subresource string
-	// Rest is the path after the subresource, as for a proxy.
-	Rest string
 }
 
 // IsResourceRequest reports whether the request names a resource.
@@ -98,9 +96,6 @@ func (i *RequestInfo) setFromPath(parts []string) {
 	}
 	if len(parts) > 2 {
 		i.Subresource = parts[2]
-	}
-	if len(parts) > 3 {
-		i.Rest = strings.Join(parts[3:], "/")
 	}
 }
 

@@ -52,7 +52,7 @@ func TestParseRequestInfo_parsesPaths(t *testing.T) {
 		}},
 		{"GET", "/api/v1/namespaces/ns/services/s/proxy/a/b", RequestInfo{
 			Verb: "get", Version: "v1", Resource: "services",
-			Namespace: "ns", Name: "s", Subresource: "proxy", Rest: "a/b",
+			Namespace: "ns", Name: "s", Subresource: "proxy",
 		}},
 		{"OPTIONS", "/api/v1/pods", RequestInfo{Verb: "options", Version: "v1", Resource: "pods"}},
 	} {
