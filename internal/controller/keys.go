@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"time"
+
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -15,6 +17,13 @@ import (
 // ErrNotWorking if the key has no term, or its term is closing.
 func (c *Controller) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	return c.scheduler.enqueue(k, cause, o)
+}
+
+// Requeue requests a reconcile after a delay, without a cause for the observers. It
+// does nothing if this process does not lead the key, or is about to stop leading,
+// because the next leader begins by queueing every key.
+func (c *Controller) Requeue(k Key, after time.Duration) {
+	c.scheduler.enqueueOrDrop(k, telemetry.Cause{}, workqueue.AddOptions{After: after})
 }
 
 // EnqueueChange requests a reconcile because an object has changed. It also

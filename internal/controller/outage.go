@@ -10,7 +10,6 @@ import (
 
 	"github.com/gocampus/hark/internal/client/neterr"
 	"github.com/gocampus/hark/internal/client/watcherr"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -65,9 +64,7 @@ func (c *Controller) WaitForServer(ctx context.Context, r *Reconcile, err error)
 		c.options.OnProblem(RequestsFail, err)
 	}
 
-	// The zero cause adds nothing to the causes that observers see.
-	pause := max(OutageBackoff.Delay(failures), retryAfterOf(err))
-	c.scheduler.enqueueOrDrop(r.Key, telemetry.Cause{}, workqueue.AddOptions{After: pause})
+	c.Requeue(r.Key, max(OutageBackoff.Delay(failures), retryAfterOf(err)))
 	return waitingError{err}
 }
 

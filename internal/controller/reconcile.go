@@ -56,8 +56,8 @@ type Reconcile struct {
 	source *Source
 	// unpin lets the namespace of the key leave the stores. endReconcile calls it.
 	unpin func()
-	// observation is passed from Reporter.Started to Reporter.Ended.
-	observation report.Observation
+	// reportEnd comes from Reporter.Started. It is nil if that has not returned.
+	reportEnd func(report.Ending)
 
 	// Term.enter sets term and leaveTerm under scheduler.mu, if it admits the
 	// reconcile. Otherwise they stay nil. The Term keeps its Lease until
@@ -84,7 +84,7 @@ func (c *Controller) reconcile(ctx context.Context, k Key) (workqueue.Result, er
 
 	// Observers are called before the reconcile enters the term. The term would
 	// otherwise wait for a blocked observer, and keep its Lease.
-	ctx, r.observation = c.reporter.Started(ctx, k, &r.Reconcile)
+	ctx, r.reportEnd = c.reporter.Started(ctx, k, &r.Reconcile)
 
 	// beginReconcile has already asked the term, but it may have closed or lost
 	// its Lease since.
@@ -226,13 +226,15 @@ func (c *Controller) endReconcile(attempt workqueue.Attempt[Key]) {
 		r.leaveTerm()
 		c.options.AfterEnd(r)
 	}
-	c.reporter.Ended(r.observation, report.Ending{
-		Reconcile:           &r.Reconcile,
-		Key:                 k,
-		Secrets:             &r.Secrets,
-		WasDeferred:         r.term == nil,
-		DeletionsAreCertain: r.source != nil && !r.source.Selection.SelectsByContent(),
-	})
+	if r.reportEnd != nil {
+		r.reportEnd(report.Ending{
+			Reconcile:           &r.Reconcile,
+			Key:                 k,
+			Secrets:             &r.Secrets,
+			WasDeferred:         r.term == nil,
+			DeletionsAreCertain: r.source != nil && !r.source.Selection.SelectsByContent(),
+		})
+	}
 
 	// This comes last. Otherwise another worker could evict the key before the
 	// observers have noted its error, and that note would stay for ever.

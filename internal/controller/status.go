@@ -142,13 +142,7 @@ func markNotWorking(lease *membership.LeaseStatus, term shardStatus) {
 
 // Parked returns the last reconcile of each key that has failed for good, the
 // oldest first.
-func (c *Controller) Parked() []workqueue.Attempt[watch.Key] {
-	var attempts []workqueue.Attempt[watch.Key]
-	for _, attempt := range c.pool.Parked() {
-		attempts = append(attempts, withPlainKey(attempt))
-	}
-	return attempts
-}
+func (c *Controller) Parked() []workqueue.Attempt[Key] { return c.pool.Parked() }
 
 // Keys returns the keys of a resource that are queued, delayed, running or
 // parked, or that another process works on. See telemetry.Controller.Keys.

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
@@ -148,9 +151,10 @@ func (s *scheduler) addWait(k Key, done <-chan struct{}, o workqueue.AddOptions)
 func (s *scheduler) endWait(done <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, waiter := range s.keys.EndWait(done) {
+	waiters := s.keys.EndWait(done)
+	for _, k := range slices.SortedFunc(maps.Keys(waiters), resourcekey.Compare) {
 		// A key without a term is not lost, because the next term queues every key.
-		_ = s.enqueueLocked(waiter.Key, telemetry.Cause{}, waiter.Options)
+		_ = s.enqueueLocked(k, telemetry.Cause{}, waiters[k])
 	}
 }
 

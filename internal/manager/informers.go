@@ -3,7 +3,7 @@ package manager
 import (
 	"slices"
 
-	"github.com/gocampus/hark/internal/controller/cached"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
@@ -64,7 +64,10 @@ func (c *Cache) acquire(
 // removes them, because the informer may go on for other controllers.
 func (c *Cache) addIndexes(watched *watchedKind, to *factory.Shared) error {
 	for _, index := range watched.indexes {
-		remove, err := cached.UseIndex(to, index)
+		remove, err := to.UseIndex(index.ID, func(dst []string, object *wire.Object) ([]string, error) {
+			values, err := index.Values(object)
+			return append(dst, values...), err
+		})
 		if err != nil {
 			return err
 		}

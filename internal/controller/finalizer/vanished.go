@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/controller"
-	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -37,14 +36,7 @@ func (f *Finalizer) handleVanished(ctx context.Context, r *controller.Reconcile,
 		f.dropRecord(r.Key)
 		f.options.OnLeftSelection(r.Key)
 	default:
-		f.enqueueAfter(r.Key, recheckPause)
+		f.core.Requeue(r.Key, recheckPause)
 	}
 	return workqueue.ErrSkipped
-}
-
-// enqueueAfter queues a key after a delay.
-func (f *Finalizer) enqueueAfter(k controller.Key, delay time.Duration) {
-	// Enqueue fails only if this process does not lead the key, or is about to
-	// stop leading. The next leader begins by queueing every key.
-	_ = f.core.Enqueue(k, telemetry.Cause{}, workqueue.AddOptions{After: delay})
 }

@@ -104,10 +104,13 @@ func (m *model) end(k Key, e Ending, now time.Time) {
 	delete(m.refused, k)
 }
 
-func (m *model) endWait(done Channel) (waiters []Waiter) {
-	for _, k := range sorted(slices.Collect(maps.Keys(m.waiting))) {
+func (m *model) endWait(done Channel) (waiters map[Key]workqueue.AddOptions) {
+	if m.watched[done] {
+		waiters = map[Key]workqueue.AddOptions{}
+	}
+	for k := range m.waiting {
 		if o, waits := m.waiting[k][done]; waits {
-			waiters = append(waiters, Waiter{Key: k, Options: o})
+			waiters[k] = o
 			delete(m.waiting, k)
 		}
 	}

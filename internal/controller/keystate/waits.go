@@ -1,11 +1,7 @@
 package keystate
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/watch"
 )
@@ -13,12 +9,6 @@ import (
 // A Channel is closed when a cache can answer a read. The table only compares
 // channels, and never receives from one.
 type Channel = <-chan struct{}
-
-// A Waiter is a key that has waited for a channel, with the options for queueing it.
-type Waiter struct {
-	Key     Key
-	Options workqueue.AddOptions
-}
 
 // AddWait makes a key wait for a channel, until EndWait returns the key, or the
 // key begins to run or is forgotten. isNew is true for the first call with a
@@ -34,16 +24,15 @@ func (t *Table[R, S]) AddWait(k Key, done Channel, o workqueue.AddOptions) (isNe
 	return isNew
 }
 
-// EndWait returns the keys that wait for a channel, sorted. They stop waiting for
-// their other channels too, because their next reconciles repeat all reads.
-func (t *Table[R, S]) EndWait(done Channel) []Waiter {
-	var waiters []Waiter
-	options := t.waiters[done]
-	for _, k := range slices.SortedFunc(maps.Keys(options), resourcekey.Compare) {
-		waiters = append(waiters, Waiter{Key: k, Options: options[k]})
+// EndWait returns the keys that wait for a channel, with the options for queueing
+// them. They stop waiting for their other channels too, because their next reconciles
+// repeat all reads.
+func (t *Table[R, S]) EndWait(done Channel) map[Key]workqueue.AddOptions {
+	waiters := t.waiters[done]
+	delete(t.waiters, done)
+	for k := range waiters {
 		t.update(k, func(r *record[R, S]) { t.stopWaiting(k, r) })
 	}
-	delete(t.waiters, done)
 	return waiters
 }
 

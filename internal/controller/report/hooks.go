@@ -2,42 +2,29 @@ package report
 
 import (
 	"context"
-	"sync"
 
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 )
 
-// hookList holds the hooks of the dashboard, metrics and traces. While it holds
-// mu, it takes no other lock and calls no hook.
-type hookList struct {
-	goroutines sync.WaitGroup
-
-	mu     sync.Mutex
-	hooks  []telemetry.Hooks           // only appended to
-	launch func(func(context.Context)) // starts a Hooks.Run; nil before Start and after Wait
-}
-
 // Observe adds the hooks of an observer, before or after Start.
 func (r *Reporter) Observe(hooks telemetry.Hooks) {
-	l := &r.hooks
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.hooks = append(l.hooks, hooks)
-	if hooks.Run != nil && l.launch != nil {
-		l.launch(hooks.Run)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.hooks = append(r.hooks, hooks)
+	if hooks.Run != nil && r.launch != nil {
+		r.launch(hooks.Run)
 	}
 }
 
 // Start runs the goroutines of present and later observers until ctx ends.
 func (r *Reporter) Start(ctx context.Context) {
-	l := &r.hooks
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.launch = func(run func(context.Context)) { l.goroutines.Go(func() { run(ctx) }) }
-	for _, hooks := range l.hooks {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.launch = func(run func(context.Context)) { r.goroutines.Go(func() { run(ctx) }) }
+	for _, hooks := range r.hooks {
 		if hooks.Run != nil {
-			l.launch(hooks.Run)
+			r.launch(hooks.Run)
 		}
 	}
 }
@@ -45,22 +32,21 @@ func (r *Reporter) Start(ctx context.Context) {
 // Wait waits for the goroutines of the observers. An observer that is added
 // later gets none.
 func (r *Reporter) Wait() {
-	l := &r.hooks
-	l.mu.Lock()
-	l.launch = nil
-	l.mu.Unlock()
-	l.goroutines.Wait()
+	r.mu.Lock()
+	r.launch = nil
+	r.mu.Unlock()
+	r.goroutines.Wait()
 }
 
-func (l *hookList) all() []telemetry.Hooks {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.hooks
+func (r *Reporter) allHooks() []telemetry.Hooks {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.hooks
 }
 
 // Connected calls the observers' Connected hooks.
 func (r *Reporter) Connected(client *kube.Client) {
-	for _, hooks := range r.hooks.all() {
+	for _, hooks := range r.allHooks() {
 		if hooks.Connected != nil {
 			hooks.Connected(client)
 		}
@@ -72,7 +58,7 @@ func (r *Reporter) Changed(cause telemetry.Cause) {
 	if !cause.IsChange() {
 		return
 	}
-	for _, hooks := range r.hooks.all() {
+	for _, hooks := range r.allHooks() {
 		if hooks.Changed != nil {
 			hooks.Changed(cause)
 		}
@@ -81,7 +67,7 @@ func (r *Reporter) Changed(cause telemetry.Cause) {
 
 // Filtered calls the observers' Filtered hooks.
 func (r *Reporter) Filtered(cause telemetry.Cause) {
-	for _, hooks := range r.hooks.all() {
+	for _, hooks := range r.allHooks() {
 		if hooks.Filtered != nil {
 			hooks.Filtered(cause)
 		}

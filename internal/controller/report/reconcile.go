@@ -9,12 +9,6 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// An Observation is the state that Started hands on to Ended.
-type Observation struct {
-	hooks []telemetry.Hooks
-	ctx   context.Context // the result of their Started
-}
-
 // An Ending describes a reconcile that has ended.
 type Ending struct {
 	*telemetry.Reconcile
@@ -30,15 +24,15 @@ type Ending struct {
 
 // Started is called before each reconcile. It sets its causes, and calls the
 // Started hooks. It returns the context for the reconcile, to which the hooks may
-// have added something, such as a span.
+// have added something, such as a span. The caller must call end after the reconcile.
 func (r *Reporter) Started(
 	ctx context.Context, k Key, reconcile *telemetry.Reconcile,
-) (context.Context, Observation) {
+) (_ context.Context, end func(Ending)) {
 	r.followLoop(k, reconcile.Loop)
 
-	hooks := r.hooks.all()
+	hooks := r.allHooks()
 	if len(hooks) == 0 {
-		return ctx, Observation{}
+		return ctx, func(Ending) {}
 	}
 
 	reconcile.Causes = r.notes.start(k)
@@ -50,15 +44,12 @@ func (r *Reporter) Started(
 
 	// Remember the hooks, so that an observer that is added meanwhile gets no
 	// Ended without a Started.
-	return ctx, Observation{hooks: hooks, ctx: ctx}
+	started := ctx
+	return started, func(e Ending) { r.ended(started, hooks, e) }
 }
 
-// Ended updates the note of a key after a reconcile, and calls the Ended hooks.
-func (r *Reporter) Ended(o Observation, e Ending) {
-	if len(o.hooks) == 0 {
-		return
-	}
-
+// ended updates the note of a key after a reconcile, and calls the Ended hooks.
+func (r *Reporter) ended(ctx context.Context, hooks []telemetry.Hooks, e Ending) {
 	// Observers get a copy, whose error does not reveal the values of Secrets. A
 	// skipped reconcile has not run the user's code, so its error has none.
 	redacted := *e.Reconcile
@@ -73,9 +64,9 @@ func (r *Reporter) Ended(o Observation, e Ending) {
 	}
 
 	r.notes.end(e.Key, failure, e.unhandledCauses())
-	for _, h := range o.hooks {
+	for _, h := range hooks {
 		if h.Ended != nil {
-			h.Ended(o.ctx, &redacted)
+			h.Ended(ctx, &redacted)
 		}
 	}
 }

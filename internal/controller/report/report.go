@@ -4,6 +4,10 @@
 package report
 
 import (
+	"context"
+	"sync"
+
+	"github.com/gocampus/hark/internal/controller/expiring"
 	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -28,10 +32,21 @@ type Options struct {
 type Reporter struct {
 	options Options
 
-	hooks  hookList
 	notes  notes
-	loops  loops
 	fights fights
+
+	// loopCauses holds the keys that are one reconcile short of a hot loop. The value
+	// is the key's newest own change, or the zero cause if it has made none since.
+	loopCauses expiring.Map[Key, telemetry.Cause]
+	// slowed holds the keys whose last reconcile was slowed down, for AddStatus.
+	slowed ongoing[Key, struct{}]
+
+	goroutines sync.WaitGroup // those of Hooks.Run
+
+	// mu guards the fields below. Under it, no other lock is taken and no hook is called.
+	mu     sync.Mutex
+	hooks  []telemetry.Hooks           // of the dashboard, metrics and traces; only appended to
+	launch func(func(context.Context)) // starts a Hooks.Run; nil before Start and after Wait
 }
 
 // New returns a Reporter without observers.
@@ -44,17 +59,17 @@ func (r *Reporter) Queued(k Key, cause telemetry.Cause, author workqueue.Author)
 	if cause.Reason == "" {
 		return
 	}
-	if len(r.hooks.all()) > 0 {
+	if len(r.allHooks()) > 0 {
 		r.notes.addCause(k, cause)
 	}
 	if author != workqueue.Other {
-		r.loops.noteCause(k, cause)
+		r.noteCause(k, cause)
 	}
 }
 
 // AddStatus counts the keys whose own writes keep triggering them, and names the
 // objects that another writer keeps changing back.
 func (r *Reporter) AddStatus(s *telemetry.Status) {
-	s.Looping = len(r.loops.slowed.pruneAndList())
+	s.Looping = len(r.slowed.pruneAndList())
 	s.Fights = r.fights.status()
 }
