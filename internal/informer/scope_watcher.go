@@ -201,7 +201,7 @@ func (w *watcher) drop(parts []string) {
 
 	// Forget the deferred changes of these parts too, or the end of the running
 	// list would bring their objects back.
-	maps.DeleteFunc(w.deferred, func(k watch.Key, _ deferredChange) bool {
+	w.deferred.dropAll(func(k watch.Key) bool {
 		return slices.Contains(parts, w.parts.partOf(k.Namespace))
 	})
 }

@@ -2,6 +2,7 @@ package informer
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 
@@ -48,7 +49,7 @@ const (
 // with the skipped states. changes must have at most one element for each key.
 // notifyInOrder may modify skipped. The caller holds Informer.writing and
 // Informer.mu.
-func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped) {
+func (w *watcher) notifyInOrder(changes iter.Seq[delta.Change], skipped []store.Skipped) {
 	// The watcher of all namespaces also assumes the writes to namespaces that it
 	// does not store (see partSet.watchersFor). It ignores their events, so those
 	// writes only seem to be skipped.
@@ -58,7 +59,7 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 
 	// client-go leaves an object that has replaced another at its place in the list.
 	if len(skipped) == 0 && w.informer.options.LikeClientGo {
-		for _, change := range changes {
+		for change := range changes {
 			w.informer.notifyHandlers(change)
 		}
 		return
@@ -71,7 +72,7 @@ func (w *watcher) notifyInOrder(changes []delta.Change, skipped []store.Skipped)
 
 // orderChanges merges changes and skipped states into the order shown above. It
 // sorts skipped in place.
-func (w *watcher) orderChanges(changes []delta.Change, skipped []store.Skipped) []rankedChange {
+func (w *watcher) orderChanges(changes iter.Seq[delta.Change], skipped []store.Skipped) []rankedChange {
 	slices.SortFunc(skipped, func(a, b store.Skipped) int {
 		return cmp.Or(cmp.Compare(a.Version, b.Version), a.Key.Compare(b.Key))
 	})
@@ -81,7 +82,7 @@ func (w *watcher) orderChanges(changes []delta.Change, skipped []store.Skipped) 
 	}
 
 	var ranked []rankedChange
-	for _, change := range changes {
+	for change := range changes {
 		ranked = appendHistory(ranked, change, byKey[change.Key])
 		delete(byKey, change.Key)
 	}

@@ -1,6 +1,8 @@
 package delta
 
 import (
+	"cmp"
+	"math"
 	"time"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -36,45 +38,50 @@ type eventList struct {
 	// would free. It is the sum of entry.counted over all entries.
 	outdated int
 
-	// newest holds the newest entry of each key.
+	// newest holds the newest entry of each key. Only merging needs it, so it stays
+	// empty if the list is Unbounded.
 	newest map[watch.Key]*entry
 	peak   int // the largest len(newest) since the map was made
 
 	// overflow is set if changes were merged or missed since the last mark was
 	// popped. While it is set, the list contains a mark.
 	overflow bool
+
+	// reached holds the argument of each mark, which may be nil, in the order of the marks.
+	reached []chan<- struct{}
 }
 
-// entry is a waiting event or mark.
+// entry is a waiting event or mark. A list gives each handler an entry for each object at
+// once, so an entry holds nothing that can be derived, such as its key.
 type entry struct {
 	prev, next   *entry // link all entries, in the order of arrival
-	older, newer *entry // link the entries of one key
+	older, newer *entry // link the entries of one key, unless the list is Unbounded
 
 	// The change leads from before to after. nil means that there is no object.
-	key           watch.Key
 	before, after *wire.Object
-	received      time.Time
-	merged        int // the number of further changes that were merged into it
-	cause         watch.Cause
 
 	// last is the last known state of the object in before, if that object has
 	// been deleted or replaced. It becomes the Old of the Deleted event, and is
 	// nil while the object exists.
 	last *wire.Object
 
-	// isFinal is set if last comes from a DELETED event of the watch, and so is
-	// certain to be the final state.
-	isFinal bool
-
-	ignoresUIDs bool // see Change.IgnoresUIDs
-
-	// A mark uses only these fields and the ring: see FIFO.Mark.
-	isMark  bool
-	reached chan<- struct{}
+	received time.Time
+	merged   int32 // the number of further changes that were merged into it
 
 	// counted is the entry's share of eventList.outdated, as of the last recount.
-	counted int
+	counted int32
+
+	cause watch.Cause
+
+	// isFinal is set if last comes from a DELETED event of the watch, and so is
+	// certain to be the final state.
+	isFinal     bool
+	ignoresUIDs bool // see Change.IgnoresUIDs
+	isMark      bool // a mark uses only the ring: see FIFO.Mark
 }
+
+// key returns the key of an entry that causes an event.
+func (e *entry) key() watch.Key { return cmp.Or(e.after, e.before).Key() }
 
 // maxOutdated is the value of eventList.outdated from which changes are merged,
 // unless the list is Unbounded. It is checked before a change is added, so it
@@ -101,7 +108,7 @@ func (l *eventList) push(c Change) {
 	hasRoom := furtherEvents < l.bound && l.outdated < maxOutdated
 
 	switch {
-	case waiting == nil, l.bound == Unbounded:
+	case waiting == nil:
 		l.addEntry(c, waiting)
 	case c.Cause == watch.CauseResync:
 		// The waiting event already gives the handler the newest state, so the
@@ -126,7 +133,6 @@ func (l *eventList) addEntry(c Change, older *entry) {
 	}
 
 	e := &entry{
-		key:      c.Key,
 		before:   c.Old,
 		after:    c.New,
 		cause:    c.Cause,
@@ -143,6 +149,12 @@ func (l *eventList) addEntry(c Change, older *entry) {
 
 	l.link(e)
 	l.recount(e)
+
+	l.length++
+	if l.bound != Unbounded {
+		l.newest[c.Key] = e
+		l.peak = max(l.peak, len(l.newest))
+	}
 }
 
 // merge folds a change into e, the newest entry of its key, and records that
@@ -154,13 +166,13 @@ func (l *eventList) merge(e *entry, c Change) {
 	e.after = c.New
 	e.cause = c.Cause
 	e.received = c.Received
-	e.merged++
+	e.merged = min(e.merged, math.MaxInt32-1) + 1
 	e.updateLastState(c)
 	l.recount(e)
 
 	// For example, a creation and a deletion leave nothing to report.
 	if !e.producesEvent() {
-		l.unlink(e)
+		l.removeEntry(e, c.Key)
 	}
 }
 
@@ -168,8 +180,14 @@ func (l *eventList) merge(e *entry, c Change) {
 func (l *eventList) markMissedChanges() {
 	if !l.overflow {
 		l.overflow = true
-		l.link(&entry{isMark: true})
+		l.addMark(nil)
 	}
+}
+
+// addMark appends a mark: see FIFO.Mark.
+func (l *eventList) addMark(reached chan<- struct{}) {
+	l.link(&entry{isMark: true})
+	l.reached = append(l.reached, reached)
 }
 
 // updateLastState updates last and isFinal for a change that becomes part of
@@ -221,9 +239,9 @@ func (l *eventList) recount(e *entry) {
 		return
 	}
 
-	l.outdated -= e.counted
-	e.counted = e.outdatedBytes()
-	l.outdated += e.counted
+	l.outdated -= int(e.counted)
+	e.counted = int32(min(e.outdatedBytes(), maxOutdated))
+	l.outdated += int(e.counted)
 }
 
 // outdatedBytes returns the memory that an entry keeps only because its key has
@@ -264,8 +282,9 @@ func (l *eventList) pop() (Event, bool) {
 	case e == &l.head:
 		return Event{}, false
 	case e.isMark:
-		l.unlink(e)
-		mark := Event{Type: Mark, Reached: e.reached, Overflow: l.overflow}
+		e.unlink()
+		mark := Event{Type: Mark, Reached: l.reached[0], Overflow: l.overflow}
+		l.reached = l.reached[1:]
 		l.overflow = false
 		return mark, true
 	default:
@@ -277,7 +296,7 @@ func (l *eventList) pop() (Event, bool) {
 // the UID has changed, e stands for two events. popEvent then returns the
 // Deleted event, and leaves e in the list for the Added event.
 func (l *eventList) popEvent(e *entry) Event {
-	event := Event{Key: e.key, Cause: e.cause, Merged: e.merged, Received: e.received}
+	event := Event{Key: e.key(), Cause: e.cause, Merged: int(e.merged), Received: e.received}
 	switch {
 	case e.before == nil:
 		event.Type = watch.EventAdded
@@ -300,7 +319,7 @@ func (l *eventList) popEvent(e *entry) Event {
 		event.New = e.after
 	}
 
-	l.unlink(e)
+	l.removeEntry(e, event.Key)
 	return event
 }
 
@@ -311,29 +330,25 @@ func (e *Event) setDeleted(from *entry) {
 	e.FinalStateUnknown = !from.isFinal
 }
 
-// link puts an entry at the end of the ring. The caller sets older and newer.
+// link puts an entry at the end of the ring.
 func (l *eventList) link(e *entry) {
 	e.prev = l.head.prev
 	e.next = &l.head
 	e.prev.next = e
 	e.next.prev = e
-
-	if !e.isMark {
-		l.length++
-		l.newest[e.key] = e
-		l.peak = max(l.peak, len(l.newest))
-	}
 }
 
-// unlink removes an entry from the ring, and from the entries of its key.
-func (l *eventList) unlink(e *entry) {
+// unlink removes an entry from the ring.
+func (e *entry) unlink() {
 	e.prev.next = e.next
 	e.next.prev = e.prev
-	if e.isMark {
-		return
-	}
+}
 
+// removeEntry removes an entry from the ring, and from the entries of its key k.
+func (l *eventList) removeEntry(e *entry, k watch.Key) {
+	e.unlink()
 	l.length--
+
 	if e.older != nil {
 		e.older.newer = e.newer
 	}
@@ -341,12 +356,12 @@ func (l *eventList) unlink(e *entry) {
 	case e.newer != nil:
 		e.newer.older = e.older
 	case e.older != nil:
-		l.newest[e.key] = e.older
+		l.newest[k] = e.older
 	default:
-		delete(l.newest, e.key)
+		delete(l.newest, k)
 	}
 
-	l.outdated -= e.counted
+	l.outdated -= int(e.counted)
 	l.recount(e.older)
 	l.recount(e.newer)
 

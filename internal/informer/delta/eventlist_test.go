@@ -275,7 +275,7 @@ func TestEventList_keepsAMarkAfterEarlierChanges(t *testing.T) {
 	p := newEventList(0)
 	p.push(change("- > a@1"))
 	p.push(change("- > b@1"))
-	p.link(&entry{isMark: true, reached: make(chan struct{})})
+	p.addMark(make(chan struct{}))
 	p.push(change("a@1 > a@2"))
 	p.push(change("- > c@3"))
 
@@ -420,13 +420,13 @@ func (h *history) check() {
 		}
 		n++
 		old += e.outdatedBytes()
-		if before := last[e.key]; before != nil && before.after != e.before {
-			h.t.Fatalf("the state after an entry of %s is not the state before the next one", e.key)
+		if before := last[e.key()]; before != nil && before.after != e.before {
+			h.t.Fatalf("the state after an entry of %s is not the state before the next one", e.key())
 		}
 		if !e.producesEvent() {
-			h.t.Fatalf("an entry of %s causes no event", e.key)
+			h.t.Fatalf("an entry of %s causes no event", e.key())
 		}
-		last[e.key] = e
+		last[e.key()] = e
 	}
 
 	if old != p.outdated {

@@ -59,7 +59,7 @@ func (f *FIFO) Mark(reached chan<- struct{}) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {
-		f.pending.link(&entry{isMark: true, reached: reached})
+		f.pending.addMark(reached)
 	}
 }
 
