@@ -31,7 +31,7 @@ var layers = [][]string{
 	{"internal/encoding/chunk", "internal/encoding/dedup"},
 	{"internal/encoding/jsondecode", "internal/encoding/protobuf", "internal/encoding/wire"},
 	{"internal/encoding/flat", "internal/encoding/view", "internal/writes"},
-	{"internal/encoding/codec", "internal/client/renew"},
+	{"internal/encoding/codec", "internal/client/gunzip", "internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},
 
 	// The informer.
@@ -73,12 +73,13 @@ var optional = []string{
 }
 
 // librariesForSpeed are the dependencies beyond those of Kubernetes that every program
-// links, by the one package that may import them. Neither has dependencies of its own.
+// links, by the package that may import them. None has dependencies of its own.
 var librariesForSpeed = map[string][]string{
 	"internal/encoding/jsondecode": {
 		"github.com/go-json-experiment/json", "github.com/go-json-experiment/json/jsontext",
 		"github.com/go-json-experiment/json/v1",
 	},
+	"internal/client/gunzip": {"github.com/klauspost/compress/gzip"},
 	"internal/encoding/wire": {"github.com/klauspost/compress/s2"},
 }
 

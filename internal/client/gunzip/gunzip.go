@@ -1,0 +1,99 @@
+// Package gunzip decompresses the responses of an API server with a faster library than
+// net/http does. A server compresses large lists, and the standard library takes a sixth of
+// an informer's start to undo that.
+//
+// The requests are the same as without it, and so are the responses that the layers above
+// it get.
+package gunzip
+
+import (
+	"io"
+	"net/http"
+
+	"github.com/klauspost/compress/gzip"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/client-go/rest"
+)
+
+// Install puts the decompression below all wrappers of a configuration, which is where
+// net/http would do it.
+func Install(config *rest.Config) {
+	wrappers := config.WrapTransport
+	config.WrapTransport = wrap
+	config.Wrap(wrappers)
+}
+
+// wrap takes the decompression over from the http.Transport at the end of next. It returns
+// next itself if there is none, or if that would not ask for compression.
+func wrap(next http.RoundTripper) http.RoundTripper {
+	for below := next; ; {
+		switch t := below.(type) {
+		case transport:
+			return next
+		case *http.Transport:
+			if t.DisableCompression {
+				return next
+			}
+			return transport{next}
+		case utilnet.RoundTripperWrapper:
+			below = t.WrappedRoundTripper()
+		default:
+			return next
+		}
+	}
+}
+
+type transport struct{ next http.RoundTripper }
+
+// WrappedRoundTripper lets client-go find the connections.
+func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+// RoundTrip implements http.RoundTripper.
+func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	// Only lists and watches are large. As in net/http, a caller that chooses an encoding
+	// or a range gets the server's own bytes.
+	wantsRawBytes := request.Header.Get("Accept-Encoding") != "" || request.Header.Get("Range") != ""
+	if request.Method != http.MethodGet || wantsRawBytes {
+		return t.next.RoundTrip(request)
+	}
+
+	asking := utilnet.CloneRequest(request)
+	asking.Header.Set("Accept-Encoding", "gzip")
+	response, err := t.next.RoundTrip(asking)
+	if err != nil {
+		return response, err
+	}
+
+	response.Request = request
+	if response.Header.Get("Content-Encoding") == "gzip" {
+		response.Header.Del("Content-Encoding")
+		response.Header.Del("Content-Length")
+		response.ContentLength = -1
+		response.Uncompressed = true
+		response.Body = &body{compressed: response.Body}
+	}
+	return response, nil
+}
+
+// body decompresses the body of a response.
+type body struct {
+	compressed io.ReadCloser
+
+	// The first Read sets one of these. RoundTrip must not wait for the gzip header,
+	// because a watch may send nothing for minutes.
+	reader *gzip.Reader
+	err    error
+}
+
+func (b *body) Read(p []byte) (int, error) {
+	if b.reader == nil && b.err == nil {
+		b.reader, b.err = gzip.NewReader(b.compressed)
+	}
+	if b.err != nil {
+		return 0, b.err
+	}
+	return b.reader.Read(p)
+}
+
+// Close may be called during a Read, which it ends.
+func (b *body) Close() error { return b.compressed.Close() }
