@@ -84,7 +84,13 @@ func (s *source) decodeBuiltIn(object *wire.Object, received *receivedObject) {
 		}
 	}
 
+	// A value that stays decoded would hold the whole chunk of each string that the
+	// transform has kept.
 	var strings chunk.Strings
+	if i.encoder.hasKeptDecoded.Load() {
+		strings = chunk.Separate()
+	}
+
 	var value metav1.Object
 	object.WithBytes(func(raw []byte) { value, received.err = i.encoder.decodeWire(raw, &strings) })
 	if received.err != nil {
@@ -94,6 +100,26 @@ func (s *source) decodeBuiltIn(object *wire.Object, received *receivedObject) {
 	received.encoded = object
 	received.hasManagedFields = len(value.GetManagedFields()) > 0
 	received.longText = strings.LongText()
+}
+
+// checkOnly takes the place of decode or decodeItem for an object of the first list, if
+// none of the program's functions is about to need its value. The handlers get that list
+// only at its end, by when the value would have been freed. ok is false if the object must
+// be decoded, or might be malformed.
+//
+// object must come from a reader with readerOptions, which has already done the work of a
+// transform that only strips managedFields.
+func (s *source) checkOnly(object *wire.Object) (received receivedObject, ok bool) {
+	i := s.informer
+	isStorable := i.encoder.plan != nil && object.Encoding() == wire.Protobuf
+	needsValue := i.transformEffect == mayChangeAnything || i.indexesValues.Load() || i.shard != nil
+	if !isStorable || needsValue || i.HasSynced() {
+		return received, false
+	}
+
+	received = receivedObject{key: object.Key(), version: object.ResourceVersion(), encoded: object}
+	object.WithBytes(func(raw []byte) { received.longText, ok = i.encoder.plan.Check(raw) })
+	return received, ok
 }
 
 // skipsManagedFields reports whether managedFields may be cut out of the bytes before

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,12 +38,14 @@ type encoder struct {
 	codec     *flat.Codec    // nil if all values stay decoded
 	cutter    wire.Cutter
 	compactor wire.Compactor
-	hasLogged bool // set by logDecoded
+
+	// hasKeptDecoded is set by logDecoded, once a value has stayed decoded.
+	hasKeptDecoded *atomic.Bool
 }
 
 // newEncoder returns an encoder for values of the example's type.
 func newEncoder(example runtime.Object) encoder {
-	e := encoder{valueType: reflect.TypeOf(example)}
+	e := encoder{valueType: reflect.TypeOf(example), hasKeptDecoded: new(atomic.Bool)}
 	if _, hasMetadata := example.(metav1.Object); !hasMetadata || e.valueType.Kind() != reflect.Pointer {
 		return e
 	}
@@ -65,12 +68,21 @@ func (e *encoder) decodeWire(raw []byte, strings *chunk.Strings) (metav1.Object,
 
 // valueOf returns the value of a stored object. That is a new one, unless the object
 // stays decoded. Protobuf was decoded when it arrived, so there is no error.
-func (e *encoder) valueOf(object *wire.Object) (value any) {
+func (e *encoder) valueOf(object *wire.Object) any {
 	if object.Encoding() == wire.Flat {
 		return flat.Value(object)
 	}
-	object.WithBytes(func(raw []byte) { value, _ = e.decodeWire(raw, new(chunk.Strings)) })
-	return value
+
+	var decoded metav1.Object
+	object.WithBytes(func(raw []byte) { decoded, _ = e.decodeWire(raw, new(chunk.Strings)) })
+
+	// A handler puts these strings into its queue. The store keeps its own anyway, whereas
+	// each decoded one would hold a whole chunk there.
+	if k := object.Key(); k.Name == decoded.GetName() && k.Namespace == decoded.GetNamespace() {
+		decoded.SetName(k.Name)
+		decoded.SetNamespace(k.Namespace)
+	}
+	return decoded
 }
 
 // valueSharingText is like valueOf, but the long strings of the result point into
@@ -127,12 +139,18 @@ func (i *SharedIndexInformer) toStored(received receivedObject) (object *wire.Ob
 
 // transformAndEncode does the work of toStored. The caller holds i.transforming.
 func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire.Object, error) {
-	value := received.value
-	sent, err := meta.Accessor(value)
-	if err != nil {
+	if err := i.checkNamespace(received.key.Namespace); err != nil {
 		return nil, err
 	}
-	if err := i.checkNamespace(sent); err != nil {
+
+	value := received.value
+	isText := func(encoded *wire.Object) bool { return received.longText > encoded.Size()/2 }
+	if value == nil && received.encoded != nil { // see source.checkOnly
+		return i.compact(received.encoded, nil, isText(received.encoded)), nil
+	}
+
+	sent, err := meta.Accessor(value)
+	if err != nil {
 		return nil, err
 	}
 
@@ -156,7 +174,7 @@ func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire
 	// it.
 	i.mutations.AddObject(value)
 	if encoded := i.wireFormOf(value, received); encoded != nil {
-		return i.compact(encoded, value, received.longText > encoded.Size()/2), nil
+		return i.compact(encoded, value, isText(encoded)), nil
 	}
 
 	header := flat.HeaderOf(result)
@@ -189,9 +207,9 @@ func (i *SharedIndexInformer) wireFormOf(value any, received receivedObject) *wi
 }
 
 // checkNamespace enforces RequireNamespace. A cluster-scoped object passes.
-func (i *SharedIndexInformer) checkNamespace(object metav1.Object) error {
-	isRestricted := i.namespace != "" && object.GetNamespace() != ""
-	if isRestricted && object.GetNamespace() != i.namespace {
+func (i *SharedIndexInformer) checkNamespace(namespace string) error {
+	isRestricted := i.namespace != "" && namespace != ""
+	if isRestricted && namespace != i.namespace {
 		return fmt.Errorf("the factory is for the namespace %q: "+
 			"pass clientgo.Use a client for that namespace", i.namespace)
 	}
@@ -218,7 +236,8 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 }
 
 // compact returns the object that the store keeps for encoded, the bytes of value.
-// isText says that they consist mostly of text. The caller holds i.transforming.
+// value is nil if they have not been decoded. isText says that they consist mostly of
+// text. The caller holds i.transforming.
 func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bool) *wire.Object {
 	e := &i.encoder
 
@@ -238,6 +257,9 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 		encoded.MarkText()
 	}
 	object := e.compactor.Compact(encoded, stored)
+	if value == nil {
+		return object
+	}
 
 	// Index functions and handlers are about to ask for the decoded value, so
 	// hand it to i.values now and spare them the decoding. Share cannot fail,
@@ -275,8 +297,7 @@ func (e *encoder) copiesExactly(header metav1.ObjectMeta, value any, encoded *wi
 // logDecoded logs why a value is stored decoded, but only for the first such
 // value. The caller holds i.transforming.
 func (i *SharedIndexInformer) logDecoded(reason string) {
-	if !i.encoder.hasLogged {
-		i.encoder.hasLogged = true
+	if !i.encoder.hasKeptDecoded.Swap(true) {
 		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; "+
 			"further ones are not logged", "reason", reason)
 	}

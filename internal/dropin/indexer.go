@@ -128,6 +128,8 @@ func (x indexer) addIndex(name string, f cache.IndexFunc) error {
 	// The namespace is part of the key, so this common index needs no decoding.
 	if indexesNamespaces(f) {
 		valuesOf = informer.IndexByNamespace
+	} else {
+		i.indexesValues.Store(true)
 	}
 
 	// A concurrent call may have taken the name since AddIndexers checked it.

@@ -67,7 +67,6 @@ func (p *Plan) decode(data []byte, base unsafe.Pointer, strings *chunk.Strings) 
 			at = p.appendElement(f, base, data, t)
 		}
 
-		ok := true
 		switch f.sort {
 		case sortBool:
 			*(*bool)(at) = n != 0
@@ -77,28 +76,37 @@ func (p *Plan) decode(data []byte, base unsafe.Pointer, strings *chunk.Strings) 
 			*(*int64)(at) = int64(n)
 		case sortString:
 			*(*string)(at) = strings.Make(data[size-int(n) : size])
-		case sortMessage:
-			ok = f.message.decode(data[size-int(n):size], at, strings)
-		case sortTime:
-			ok = (*metav1.Time)(at).Unmarshal(data[size-int(n):size]) == nil
-		case sortCustom:
-			ok = unmarshalAt(f.elem, at, data[size-int(n):size]) == nil
-		case sortStringMap:
-			entries := (*map[string]string)(at)
-			if *entries == nil {
-				count, _ := measureRun(data, t)
-				*entries = make(map[string]string, count)
+		default:
+			if !f.decodeComposite(data[size-int(n):size], at, data, strings) {
+				return false
 			}
-			ok = addString(*entries, data[size-int(n):size], strings)
-		case sortResources:
-			ok = addResource((*corev1.ResourceList)(at), data[size-int(n):size], strings)
-		}
-		if !ok {
-			return false
 		}
 		data = data[size:]
 	}
 	return true
+}
+
+// decodeComposite merges an element that is a message or the entry of a map into the value
+// at an address. rest begins with the record of that element.
+func (f *field) decodeComposite(element []byte, at unsafe.Pointer, rest []byte, strings *chunk.Strings) bool {
+	switch f.sort {
+	case sortMessage:
+		return f.message.decode(element, at, strings)
+	case sortTime:
+		return (*metav1.Time)(at).Unmarshal(element) == nil
+	case sortResources:
+		return addResource((*corev1.ResourceList)(at), element, strings)
+	case sortStringMap:
+		entries := (*map[string]string)(at)
+		if *entries == nil {
+			t, _, _ := readRecord(rest)
+			count, _ := measureRun(rest, t)
+			*entries = make(map[string]string, count)
+		}
+		return addString(*entries, element, strings)
+	default:
+		return unmarshalAt(f.elem, at, element) == nil
+	}
 }
 
 // fieldOf returns the field that a tag names, or nil.

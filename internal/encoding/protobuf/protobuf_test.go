@@ -31,7 +31,7 @@ func randomMessage(r *rand.Rand, goType reflect.Type, nilChance float64) []byte 
 
 func newMessage(p *Plan) Message { return reflect.New(p.goType).Interface().(Message) }
 
-// checkDecode compares Decode and Matches with the generated code, for any input.
+// checkDecode compares Decode, Check and Matches with the generated code, for any input.
 func checkDecode(t *testing.T, p *Plan, data []byte) {
 	t.Helper()
 	want := newMessage(p)
@@ -40,7 +40,8 @@ func checkDecode(t *testing.T, p *Plan, data []byte) {
 	// The input is overwritten afterwards, as a reader's buffer would be.
 	got := newMessage(p)
 	buffer := bytes.Clone(data)
-	err := p.Decode(buffer, got, new(chunk.Strings))
+	var strings chunk.Strings
+	err := p.Decode(buffer, got, &strings)
 	clear(buffer)
 
 	if fmt.Sprint(err) != fmt.Sprint(wantErr) {
@@ -51,6 +52,10 @@ func checkDecode(t *testing.T, p *Plan, data []byte) {
 	}
 	if wantErr != nil && p.Matches(data, want) {
 		t.Fatalf("%v: a value matches %x, which cannot be decoded", p.goType, data)
+	}
+	if longText, ok := p.Check(data); ok && (wantErr != nil || longText != strings.LongText()) {
+		t.Fatalf("%v: Check accepts %x with %d bytes of long text; Decode finds %d, and the error %v",
+			p.goType, data, longText, strings.LongText(), wantErr)
 	}
 }
 
@@ -66,6 +71,9 @@ func TestDecode_equalsGeneratedCodeForAllKinds(t *testing.T) {
 			value := newMessage(p)
 			if !p.isBuiltIn || !p.decode(data, reflect.ValueOf(value).UnsafePointer(), new(chunk.Strings)) {
 				t.Fatalf("%v: a well-formed object was left to the generated code: %x", goType, data)
+			}
+			if _, ok := p.Check(data); !ok {
+				t.Fatalf("%v: Check refuses a well-formed object: %x", goType, data)
 			}
 			if !p.Matches(data, value) {
 				t.Fatalf("%v: a value does not match its own bytes: %x", goType, data)
@@ -314,5 +322,6 @@ func BenchmarkPod(b *testing.B) {
 	run("generated", func() { _ = new(corev1.Pod).Unmarshal(data) })
 	run("DeepCopy", func() { pod.DeepCopy() })
 	run("Decode", func() { _ = p.Decode(data, new(corev1.Pod), new(chunk.Strings)) })
+	run("Check", func() { p.Check(data) })
 	run("Matches", func() { p.Matches(data, decoded) })
 }

@@ -74,12 +74,17 @@ func listsGroup(size string, pods int) Group {
 		}
 	}
 
+	// Without an index function, Hark need not decode a pod when it arrives.
+	unindexed := side{"client-go+strip", listers.title}
+	harkUnindexed := side{"client-go+strip+hark", "`clientgo`, both without the index"}
+
 	return Group{
 		Name:    "cpu-lists-" + size,
 		job:     client.Job{Set: podsOnNodes(pods)},
 		measure: (*Runner).measureReplay,
 		rows: []row{
 			unstreamed("harkctrl", operator, harkOperator), unstreamed("listers", listers, harkListers),
+			unstreamed("listers-unindexed", unindexed, harkUnindexed),
 		},
 	}
 }

@@ -1,0 +1,79 @@
+package dropin_test
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"unsafe"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/watch"
+)
+
+// excerpt is what a transform makes of a ConfigMap. It stays decoded, because it has
+// another type than the informer.
+type excerpt struct {
+	metav1.ObjectMeta
+	values []string
+}
+
+func TestTransform_holdsOnlyTheStringsThatItKeeps(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	const objects, entries, keptEvery = 300, 80, 8
+
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := newProtobufWorld(t, contract.Wrapped[0])
+		data := map[string]string{}
+		for n := range entries {
+			data[fmt.Sprintf("%02d", n)] = strings.Repeat("v", 60)
+		}
+		for n := range objects {
+			object := contract.Object(fmt.Sprintf("map-%d=1", n))
+			object.Data = data
+			rig.Must(t, w.Server.Preload(object))
+		}
+
+		rig.Must(t, w.Informer.SetTransform(func(obj any) (any, error) {
+			whole := obj.(*corev1.ConfigMap)
+			kept := &excerpt{ObjectMeta: metav1.ObjectMeta{Namespace: whole.Namespace, Name: whole.Name}}
+			for n := 0; n < entries; n += keptEvery {
+				kept.values = append(kept.values, whole.Data[fmt.Sprintf("%02d", n)])
+			}
+			return kept, nil
+		}))
+		w.Start()
+
+		// Whatever is freed along with these strings was held by them.
+		before := heaptest.Live()
+		for _, obj := range w.Store.List() {
+			clear(obj.(*excerpt).values)
+		}
+		perString := (before - heaptest.Live()) / (objects * entries / keptEvery)
+		if len(w.Store.List()) != objects || perString > 200 {
+			t.Errorf("a string of 60 bytes holds %d, with %d objects", perString, len(w.Store.List()))
+		}
+	})
+}
+
+// A handler puts the name into its queue, where a string of the decoder would hold its chunk.
+func TestInformer_givesADecodedObjectTheStoredName(t *testing.T) {
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := newProtobufWorld(t, contract.Wrapped[0])
+		w.Put("name=1")
+		w.Start()
+		runtime.GC()
+
+		decoded := must.Get(w.Lister.ConfigMaps("default").Get("name"))
+		stored := harkInformer(w).Get(watch.Key{Namespace: "default", Name: "name"})
+		if unsafe.StringData(decoded.Name) != unsafe.StringData(stored.Key().Name) {
+			t.Error("the name is a copy")
+		}
+	})
+}
