@@ -61,7 +61,13 @@ type sketchIndex []sketchedObject
 type sketchedObject struct {
 	sketch sketch
 	object weak.Pointer[Object]
+
+	// namespace is a hash of the object's namespace. A Secret may refer to few of the
+	// entries, and this rules the others out without the slow call of Value.
+	namespace uint64
 }
+
+func hashNamespace(o *Object) uint64 { return maphash.String(hashSeed, o.Key().Namespace) }
 
 // add adds an object with its sketch, as the most recently used entry.
 func (x *sketchIndex) add(s sketch, o *Object) {
@@ -74,7 +80,7 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 		*x = slices.Delete(*x, 0, max(0, len(*x)-maxSketches*3/4))
 		*x = slices.Grow(*x, len(*x)/4)
 	}
-	*x = append(*x, sketchedObject{sketch: s, object: weak.Make(o)})
+	*x = append(*x, sketchedObject{sketch: s, object: weak.Make(o), namespace: hashNamespace(o)})
 }
 
 // useNearest returns the object whose sketch is nearest to s, with that
@@ -89,7 +95,11 @@ func (x sketchIndex) useNearest(s *sketch, target *Object) (found *Object, dista
 
 	distance = math.MaxInt
 	at := 0
+	namespace := hashNamespace(target)
 	for i := range x {
+		if target.secret && x[i].namespace != namespace {
+			continue
+		}
 		if d := s.distance(&x[i].sketch); d < distance {
 			if o := x[i].object.Value(); o != nil && fits(o) {
 				found = o
@@ -116,7 +126,7 @@ type labelIndex struct {
 	pruneAt int                             // the size at which add drops entries
 }
 
-var labelSeed = maphash.MakeSeed()
+var hashSeed = maphash.MakeSeed()
 
 // add makes o the object for its labels.
 func (x *labelIndex) add(o *Object) {
@@ -124,7 +134,7 @@ func (x *labelIndex) add(o *Object) {
 		x.prune()
 	}
 
-	x.objects[maphash.Comparable(labelSeed, o.labels.entries)] = weak.Make(o)
+	x.objects[maphash.Comparable(hashSeed, o.labels.entries)] = weak.Make(o)
 }
 
 // prune drops the objects that were freed, and random others until the index is
@@ -144,7 +154,7 @@ func (x *labelIndex) prune() {
 // get returns an object with these labels, or nil.
 func (x *labelIndex) get(labels stringEntries) *Object {
 	// Different labels may have the same hash.
-	o := x.objects[maphash.Comparable(labelSeed, labels)].Value()
+	o := x.objects[maphash.Comparable(hashSeed, labels)].Value()
 	if o != nil && o.labels.entries == labels {
 		return o
 	}
