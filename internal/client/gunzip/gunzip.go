@@ -9,6 +9,8 @@ package gunzip
 import (
 	"io"
 	"net/http"
+	"reflect"
+	"strings"
 
 	"github.com/klauspost/compress/gzip"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
@@ -23,24 +25,22 @@ func Install(config *rest.Config) {
 	config.Wrap(wrappers)
 }
 
-// wrap takes the decompression over from the http.Transport at the end of next. It returns
-// next itself if there is none, or if that would not ask for compression.
+// wrap takes the decompression over from net/http, if that would do it.
 func wrap(next http.RoundTripper) http.RoundTripper {
-	for below := next; ; {
-		switch t := below.(type) {
-		case transport:
-			return next
-		case *http.Transport:
-			if t.DisableCompression {
-				return next
-			}
-			return transport{next}
-		case utilnet.RoundTripperWrapper:
-			below = t.WrappedRoundTripper()
-		default:
-			return next
-		}
+	if base, isPlain := withoutHolders(next).(*http.Transport); isPlain && !base.DisableCompression {
+		return transport{next}
 	}
+	return next
+}
+
+// withoutHolders looks through the layers in which client-go keeps a transport. It stops
+// at any other layer, as in rest.Config.Transport, because that may read the bodies.
+func withoutHolders(t http.RoundTripper) http.RoundTripper {
+	holder, isWrapper := t.(utilnet.RoundTripperWrapper)
+	if isWrapper && reflect.Indirect(reflect.ValueOf(t)).Type().PkgPath() == "k8s.io/client-go/transport" {
+		return withoutHolders(holder.WrappedRoundTripper())
+	}
+	return t
 }
 
 type transport struct{ next http.RoundTripper }
@@ -65,7 +65,7 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 
 	response.Request = request
-	if response.Header.Get("Content-Encoding") == "gzip" {
+	if strings.EqualFold(response.Header.Get("Content-Encoding"), "gzip") {
 		response.Header.Del("Content-Encoding")
 		response.Header.Del("Content-Length")
 		response.ContentLength = -1

@@ -92,6 +92,44 @@ func TestInstall_changesNeitherRequestsNorResponses(t *testing.T) {
 	}
 }
 
+// spy is a transport of the program's own, which reads the bodies.
+type spy struct {
+	next http.RoundTripper
+	seen []byte
+}
+
+func (s *spy) WrappedRoundTripper() http.RoundTripper { return s.next }
+
+func (s *spy) RoundTrip(request *http.Request) (*http.Response, error) {
+	response := must.Get(s.next.RoundTrip(request))
+	defer response.Body.Close()
+	s.seen = must.Get(io.ReadAll(response.Body))
+	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+}
+
+func TestInstall_leavesPlainBodiesToTheProgramsTransports(t *testing.T) {
+	served := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Encoding", "GZIP")
+		_, _ = w.Write(compress("plain"))
+	})
+
+	asTransport := &spy{next: must.Get(rest.TransportFor(served))}
+	asWrapper := new(spy)
+	served.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		asWrapper.next = next
+		return asWrapper
+	})
+
+	configs := map[*spy]*rest.Config{asTransport: {Host: served.Host, Transport: asTransport}, asWrapper: served}
+	for s, config := range configs {
+		gunzip.Install(config)
+		response := get(t, config, http.Header{})
+		if err := response.Body.Close(); err != nil || string(s.seen) != "plain" {
+			t.Errorf("got %q, %v", s.seen, err)
+		}
+	}
+}
+
 func TestInstall_deliversEachEventOfAWatchAtOnce(t *testing.T) {
 	events := make(chan string)
 	config := serve(t, func(w http.ResponseWriter, _ *http.Request) {
