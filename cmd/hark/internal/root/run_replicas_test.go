@@ -261,7 +261,7 @@ func TestRun_endsItsRunsAndFailsWithoutTheLease(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("a", "1")
 	hark := c.run("configmaps", "--leader-elect", leaseNameFlag,
-		"--leader-elect-lease-duration", "3s", "--leader-elect-renew-deadline", "600ms",
+		"--leader-elect-lease-duration", "6s", "--leader-elect-renew-deadline", "3s",
 		"--leader-elect-retry-period", "200ms", "--grace", "1h", "--", program(t, "endless"))
 	hark.prints("| begun\n")
 
@@ -278,7 +278,7 @@ func TestRun_endsWithAHintAtWhyItHasLostTheLease(t *testing.T) {
 		c := newCluster(t, harktest.Options{})
 		c.createConfigMap("a", "1")
 		hark := c.run("configmaps", "--leader-elect", leaseNameFlag,
-			"--leader-elect-lease-duration", "4s", "--leader-elect-renew-deadline", "1500ms",
+			"--leader-elect-lease-duration", "6s", "--leader-elect-renew-deadline", "3s",
 			"--leader-elect-retry-period", "200ms", "--", program(t, "endless"))
 		hark.prints("| begun\n")
 
