@@ -6,6 +6,7 @@ SOAK     ?= 10m
 SEEDS    ?= 10000
 SEED     ?= $(HARK_SEED)
 DURATION ?= 5m
+ROUNDS   ?= 3
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
@@ -144,8 +145,8 @@ vuln: ## known vulnerabilities in the dependencies
 	$(GOVULNCHECK) work
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
-bench: ## Hark beside its peers; writes docs/reference/benchmarks.md; ROWS=REGEXP for some groups
-	$(GO) run ./e2e/bench -rows '$(ROWS)' -doc docs/reference/benchmarks.md -timelines e2e/bench/chart/timelines
+bench: ## Hark beside its peers; writes docs/reference/benchmarks.md; ROUNDS=3, ROWS=REGEXP for some groups
+	$(GO) run ./e2e/bench -rounds $(ROUNDS) -rows '$(ROWS)' -doc docs/reference/benchmarks.md -timelines e2e/bench/chart/timelines
 	$(GO) run ./e2e/bench readme .
 	$(GO) run ./e2e/bench/chart
 

@@ -104,7 +104,7 @@ func describeMachine() string {
 // it prints the tables to standard error, because measuring again would take
 // long.
 func updateDoc(o *options, lines []report.Line) error {
-	text := fmt.Sprintf("%s.\n\n%s", describeMachine(), report.Table(lines))
+	text := fmt.Sprintf("%s. Rounds: %d.\n\n%s", describeMachine(), o.rounds, report.Table(lines))
 
 	var err error
 	if o.keepOtherRows {

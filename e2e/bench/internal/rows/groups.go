@@ -42,7 +42,7 @@ func (s side) with(variant string) side { return side{s.name + variant, s.title}
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
-		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s), tunedCalmGroup(s),
+		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
 		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), textGroup(s),
 		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),

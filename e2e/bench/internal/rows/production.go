@@ -115,6 +115,12 @@ func steadyGroup(s Scale) Group {
 			{name: "harkctrl-busy", value: busy, peer: operator.with("+busy"), ours: harkOperator.with("+busy")},
 			{name: "listers-calm", value: calm, peer: listers, ours: harkListers},
 			{name: "listers-busy", value: busy, peer: listers.with("+busy"), ours: harkListers.with("+busy")},
+
+			// Each limit is below that side's peak with the defaults.
+			{
+				name: "listers-calm-tuned", value: calm,
+				peer: listers.withoutPeriodicGC(1100), ours: harkListers.withoutPeriodicGC(170),
+			},
 		},
 	}
 }
@@ -132,17 +138,11 @@ func tunedPeakGroup(s Scale) Group {
 	return g
 }
 
-// tunedCalmGroup repeats the calm cluster of steadyGroup without Go's periodic
-// garbage collection. Each limit is below that side's peak with the defaults.
-func tunedCalmGroup(s Scale) Group {
-	withoutGC := func(s side, mebibytes int) side {
-		limited := s.with("+gcoff").withMemoryLimit(mebibytes)
-		limited.title += " and `GOGC=off`"
-		return limited
-	}
-	peer := withoutGC(listers, 1100)
-	ours := withoutGC(harkListers, 170)
-	return steadyGroup(s).tuned("tuned-calm", peer, ours, "listers-calm")
+// withoutPeriodicGC returns a side that collects garbage only near a limit.
+func (s side) withoutPeriodicGC(mebibytes int) side {
+	limited := s.with("+gcoff").withMemoryLimit(mebibytes)
+	limited.title += " and `GOGC=off`"
+	return limited
 }
 
 func (s side) withMemoryLimit(mebibytes int) side {
