@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	fastjson "github.com/go-json-experiment/json/v1"
-
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/watch"
 )
@@ -129,10 +127,8 @@ func (r *Request) jsonLine() ([]byte, error) { return Encode(r) }
 
 // Encode returns a value as a program gets it: as one line of JSON.
 func Encode(value any) ([]byte, error) {
-	// The standard library writes the same, but takes four times as long to check the
-	// related objects, which make up most of a large request.
 	var b bytes.Buffer
-	encoder := fastjson.NewEncoder(&b)
+	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)
 	err := encoder.Encode(value)
 	return b.Bytes(), err
