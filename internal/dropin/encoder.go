@@ -67,7 +67,7 @@ func (e *encoder) decodeWire(raw []byte, strings *chunk.Strings) (metav1.Object,
 }
 
 // valueOf returns the value of a stored object. That is a new one, unless the object
-// stays decoded. Protobuf was decoded when it arrived, so there is no error.
+// stays decoded. Protobuf was decoded or checked when it arrived, so there is no error.
 func (e *encoder) valueOf(object *wire.Object) any {
 	if object.Encoding() == wire.Flat {
 		return flat.Value(object)

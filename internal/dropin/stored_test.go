@@ -1,7 +1,10 @@
 package dropin_test
 
 import (
+	"bytes"
+	"io"
 	"maps"
+	"net/http"
 	"reflect"
 	"runtime"
 	"strings"
@@ -20,6 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
@@ -98,6 +102,41 @@ func TestInformer_keepsProtobufOnlyIfItYieldsTheTransformedObject(t *testing.T) 
 			})
 		}
 	}
+}
+
+func TestInformer_doesNotSyncWhileAListedObjectIsMalformed(t *testing.T) {
+	// The key of this entry of the data claims to be longer than the entry.
+	entry, malformed := []byte("\x0a\x03key\x12\x01v"), []byte("\x0a\x7fkey\x12\x01v")
+
+	contract.OnBoth(t, []contract.Backend{{Title: "old server", IsOld: true}}, func(w *contract.World) {
+		object := contract.Object("a=1")
+		object.Data = map[string]string{"key": "v"}
+		rig.Must(w, w.Server.Put(object))
+
+		var isMended atomic.Bool
+		config := withContentType(w.Server.Config(), wire.ContentTypeProtobuf)
+		config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			response, err := next.RoundTrip(r)
+			if err != nil || isMended.Load() || r.URL.Query().Has("watch") {
+				return response, err
+			}
+			body := response.Body
+			defer body.Close()
+			list, err := io.ReadAll(body)
+			response.Body = io.NopCloser(bytes.NewReader(bytes.Replace(list, entry, malformed, 1)))
+			return response, err
+		}))
+		w.Connect(w.Wrap(config))
+		w.Build("", nil)
+
+		w.Start()
+		rig.Settle(time.Minute)
+		contract.Expect(w, "false []", w.Informer.HasSynced(), w.Cached())
+
+		isMended.Store(true)
+		rig.Settle(2 * time.Minute)
+		contract.Expect(w, "true [a=1]", w.Informer.HasSynced(), w.Cached())
+	})
 }
 
 func TestInformer_transformsUnchangedProtobufInARelist(t *testing.T) {
