@@ -60,6 +60,7 @@ func (q *Queue[T]) requestOwnChange(e *entry[T], author Author, now instant) {
 		// The failed run has changed a child, so the next run may get further. That
 		// ends the backoff, but the Pace still applies.
 		r.restEnd = q.updatePace(e, now)
+
 	case author == Self:
 		// The change is certainly a result of the failed run, so it is no
 		// reason to try again early.
