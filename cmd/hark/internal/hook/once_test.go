@@ -187,7 +187,7 @@ func TestOnce_givesTheProgramTheWholeRequest(t *testing.T) {
 func TestRequest_hasNullAndTheLastStateForADeletedObject(t *testing.T) {
 	r := question("web")
 	r.Object, r.Last, r.Deadline = nil, r.Object, nil
-	line, err := r.jsonLine()
+	line, err := r.appendLine(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,8 +65,9 @@ func (r *Request) newRedactor() redactor {
 
 // decodeSecret returns a related object if it is a Secret, and otherwise nil.
 func decodeSecret(encoded json.RawMessage) (object map[string]any) {
-	// Searching is far quicker than decoding.
-	if !bytes.Contains(encoded, []byte(`"Secret"`)) {
+	// Searching is far quicker than decoding. The first search is quicker still, because
+	// it does not begin with a quote, of which JSON is full.
+	if !bytes.Contains(encoded, []byte(`Secret"`)) || !bytes.Contains(encoded, []byte(`"Secret"`)) {
 		return nil
 	}
 

@@ -1,7 +1,6 @@
 package hook
 
 import (
-	"bytes"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -120,18 +119,6 @@ type Request struct {
 
 	// TraceParent is the W3C trace context of the run; "" if it is not traced.
 	TraceParent string `json:"traceparent,omitempty"`
-}
-
-// jsonLine returns the request as one line of JSON.
-func (r *Request) jsonLine() ([]byte, error) { return Encode(r) }
-
-// Encode returns a value as a program gets it: as one line of JSON.
-func Encode(value any) ([]byte, error) {
-	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(value)
-	return b.Bytes(), err
 }
 
 // environment returns the main fields of the request as environment variables.

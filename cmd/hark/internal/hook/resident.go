@@ -31,6 +31,9 @@ type residentProgram struct {
 	stdout, stderr *outputReader
 	results        *resultPipe
 
+	// line is the buffer that send reuses, because related objects make a request large.
+	line []byte
+
 	// answers receives the text of the answer to the open request, which is the
 	// one that has been sent and not answered. Only one request is open at a
 	// time, and the channel has room for its answer, so the sender does not
@@ -253,10 +256,11 @@ func (r *residentProgram) send(
 ) error {
 	identified := *request
 	identified.ID = rand.Text()
-	line, err := identified.jsonLine()
+	line, err := identified.appendLine(r.line[:0])
 	if err != nil {
 		return err
 	}
+	r.line = line
 
 	// Open the request before writing it, because the answer may come at once.
 	hide := request.newRedactor()
