@@ -330,10 +330,114 @@ func TestBarrier_listsNoNamespaceOnceTheWatchHasPassedThePreviousRun(t *testing.
 		if got := f.expectRuns(5)[4].Related["owned"]; len(got) != 3 {
 			t.Errorf("the last run gets %d Secrets; want 3", len(got))
 		}
-		for _, r := range f.server.Requests()[before:] {
-			if r.Verb == "list" && r.Resource == "secrets" && r.Query.Get("fieldSelector") == "" {
-				t.Errorf("the namespace was listed: %+v", r)
-			}
+		f.expectNoListOfSecrets(before)
+	})
+}
+
+// expectNoListOfSecrets allows only lists by name after the given number of requests.
+func (f selecting) expectNoListOfSecrets(before int) {
+	f.t.Helper()
+	for _, r := range f.server.Requests()[before:] {
+		if r.Verb == "list" && r.Resource == "secrets" && r.Query.Get("fieldSelector") == "" {
+			f.t.Errorf("the namespace was listed: %+v", r)
+		}
+	}
+}
+
+func TestBarrier_listsNoNamespaceOnceAKindHasProvedQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, touch := beginOwning(t)
+		before := len(f.server.Requests())
+
+		for i := range 3 {
+			// The first run of another object leaves a checkpoint that has no proof yet.
+			time.Sleep(2 * time.Second)
+			f.do(f.server.Create(t.Context(), selectedMap(fmt.Sprint("k", i))))
+			time.Sleep(200 * time.Millisecond)
+			touch()
+		}
+		f.expectRuns(8)
+		f.expectNoListOfSecrets(before)
+
+		// Without runs there are no requests.
+		time.Sleep(5 * time.Second)
+		before = len(f.server.Requests())
+		time.Sleep(30 * time.Second)
+		if later := f.server.Requests()[before:]; len(later) > 0 {
+			t.Errorf("requests while nothing runs: %+v", later)
+		}
+	})
+}
+
+// silenceSecrets makes the open watch of Secrets in a namespace, or in all of them for
+// "", deliver nothing more. Other watches of Secrets work.
+func (f selecting) silenceSecrets(namespace string) {
+	f.server.Inject(harktest.Fault{
+		Verb: "watch", Resource: "secrets", Namespace: namespace, Silent: true, Times: 1,
+	})
+	f.server.CloseWatches()
+	time.Sleep(3 * time.Second)
+}
+
+func TestBarrier_doesNotTrustAProofThatTheWatchIsBehind(t *testing.T) {
+	faults := map[string]harktest.Fault{
+		"with a bookmark":    {},
+		"without a bookmark": {NoBookmarks: true},
+		"expired":            {EventError: true, Code: http.StatusGone},
+		"malformed":          {MalformedEvent: true},
+		"late":               {EventDelay: time.Hour},
+		"without a version":  {IgnoreVersion: true},
+	}
+	for name, fault := range faults {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, touch := beginOwning(t)
+				time.Sleep(5 * time.Second)
+				f.silenceSecrets("")
+				fault.Verb = "watch"
+				fault.Resource = "secrets"
+				f.server.Inject(fault)
+
+				// The namespace makes the checkpoint newer than the Secret.
+				f.does(func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+					f.does(nil)
+					f.do(f.server.Create(ctx, childOf(r, "late")))
+					return hook.Result{}, f.server.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n"}})
+				})
+				touch()
+				time.Sleep(7 * time.Second)
+				touch()
+
+				if got := f.expectRuns(4)[3].Related["owned"]; len(got) != 1 {
+					t.Errorf("the last run gets %d Secrets; want 1", len(got))
+				}
+			})
+		})
+	}
+}
+
+func TestBarrier_doesNotTrustTheProofOfAnotherNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginScoping(t, settings{}, nil)
+		f.preloadSecrets("kube-system", snapshot.MinCheckpointObjects)
+		quiet := selectedMap("quiet")
+		quiet.Namespace = "kube-public"
+		f.do(f.server.Create(t.Context(), quiet))
+		time.Sleep(2 * time.Minute)
+		f.silenceSecrets("default")
+
+		f.does(func(ctx context.Context, r *hook.Request) (hook.Result, error) {
+			f.does(nil)
+			return hook.Result{}, f.server.Create(ctx, childOf(r, "late"))
+		})
+		f.do(f.server.Create(t.Context(), selectedMap("a")))
+		time.Sleep(time.Second)
+		f.do(f.server.Change(t.Context(), quiet, func() { quiet.Data = map[string]string{"changed": "yes"} }))
+		time.Sleep(3 * time.Second)
+		f.change("a", func(m *corev1.ConfigMap) { m.Data = map[string]string{"changed": "yes"} })
+
+		if got := f.expectRuns(4)[3].Related["namespace"]; len(got) != 1 {
+			t.Errorf("the last run gets %d Secrets; want 1", len(got))
 		}
 	})
 }

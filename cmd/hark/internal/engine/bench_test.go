@@ -124,6 +124,30 @@ func BenchmarkRelated_change(b *testing.B) {
 	}
 }
 
+// BenchmarkRelated_quiet changes one primary object every 3 s, while no related object
+// changes. The allocations include those of the server and of the pauses, and should be
+// the same for both sizes.
+func BenchmarkRelated_quiet(b *testing.B) {
+	for _, count := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			server := harktest.StartWith(b, harktest.Options{InMemory: true})
+			preloadPairs(b, server, count)
+			runs := startForBenchmark(b, server, count, kind("", "Secret", "secrets"), Owned)
+
+			change := func() {
+				changeAndWait(b, server, selectedMap("map-7"), runs)
+				time.Sleep(3 * time.Second)
+			}
+			change()
+
+			b.ReportAllocs()
+			for b.Loop() {
+				change()
+			}
+		})
+	}
+}
+
 // BenchmarkRelated_all times the first runs of 500 objects, without related
 // objects and with 100 pods.
 func BenchmarkRelated_all(b *testing.B) {

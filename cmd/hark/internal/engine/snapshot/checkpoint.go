@@ -17,21 +17,29 @@ import (
 
 // checkpoint is a version that the server has reported after a run. A cache that has
 // reached it has the writes of that run, so the barrier needs no snapshot. That is so
-// after any later event or bookmark of the watch.
+// after any later event or bookmark of the watch, or after a proof.
 //
-// Nobody waits for a checkpoint, or for the watch to reach it, because the version of
-// a quiet kind advances only once a minute.
+// Nobody waits for a checkpoint, or for the watch to reach it, because even a proof
+// takes a second or two.
 type checkpoint struct {
 	after   RunNumber // this run and all earlier ones had ended when the server was asked
 	version uint64
 }
 
+// serves reports whether a checkpoint is new enough for a barrier, and a cache with
+// the given version has reached it.
+func (c checkpoint) serves(b Barrier, cached uint64) bool {
+	return c.after >= b.Previous && cached >= c.version
+}
+
 // checkpoints holds the newest checkpoint of a source, and what is needed for the next.
 type checkpoints struct {
-	isDue chan struct{} // signaled by NoteRun
+	isDue      chan struct{} // signaled by NoteRun
+	needsProof chan struct{} // signaled when newest is set
 
 	mu      sync.Mutex // guards the fields below
 	newest  checkpoint
+	proof   proof // of newest or an earlier checkpoint
 	lastRun RunNumber
 
 	// namespace is that of the last target for which a run needed a checkpoint, so the
@@ -62,6 +70,11 @@ func (r *Reader) NoteRun(run RunNumber) {
 // TakeCheckpoints asks the server for its version after runs, until ctx ends. That
 // saves the lists of later barriers, and is optional.
 func (r *Reader) TakeCheckpoints(ctx context.Context) {
+	// A proof must not hold up the next checkpoint.
+	var proving sync.WaitGroup
+	defer proving.Wait()
+	proving.Go(func() { r.takeProofs(ctx) })
+
 	for {
 		select {
 		case <-r.checkpoints.isDue:
@@ -113,6 +126,7 @@ func (r *Reader) takeCheckpoint(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = checkpoint{after: after, version: version}
+	chans.TrySignal(c.needsProof)
 }
 
 // checkpointName returns the name that a checkpoint lists. If the source selects a
@@ -138,8 +152,10 @@ func (r *Reader) useCheckpoint(b Barrier, target watch.Key) bool {
 	c.mu.Lock()
 	c.namespace = new(strings.Clone(target.Namespace))
 	newest := c.newest
+	p := c.proof
 	c.mu.Unlock()
 
-	hasReached := r.informer.VersionOf(target.Namespace).Number() >= newest.version
-	return newest.after >= b.Previous && hasReached
+	cached := r.informer.VersionOf(target.Namespace).Number()
+	coversTarget := p.namespace == "" || p.namespace == target.Namespace
+	return newest.serves(b, cached) || coversTarget && p.serves(b, cached)
 }

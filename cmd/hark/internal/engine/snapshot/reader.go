@@ -79,7 +79,7 @@ func NewReader(
 		informer:    i,
 		groupOf:     groupOf,
 		isOptional:  isOptional,
-		checkpoints: checkpoints{isDue: make(chan struct{}, 1)},
+		checkpoints: checkpoints{isDue: make(chan struct{}, 1), needsProof: make(chan struct{}, 1)},
 	}
 }
 
