@@ -12,6 +12,17 @@ import (
 )
 
 func TestTurns_hasTheOrderOfAQueueWithLanes(t *testing.T) {
+	t.Run("growing and draining", func(t *testing.T) {
+		compareTurns(t, func(step int) int { return 1 + 3*(step/500%2) })
+	})
+	t.Run("often empty", func(t *testing.T) {
+		compareTurns(t, func(step int) int { return 1 + 15*(step%40/32) })
+	})
+}
+
+// compareTurns takes random steps. addsAt returns the weight of Push at a step, where Pop
+// and Done have 3 each.
+func compareTurns(t *testing.T, addsAt func(step int) int) {
 	random := randtest.New(t)
 	synctest.Test(t, func(t *testing.T) {
 		// The lanes differ in size.
@@ -20,9 +31,8 @@ func TestTurns_hasTheOrderOfAQueueWithLanes(t *testing.T) {
 		turns := workqueue.NewTurns[int]()
 
 		var running []int
-		for step := range 20_000 {
-			// The queue grows and drains in turns.
-			adds := 1 + 3*(step/500%2)
+		for step := range 200_000 {
+			adds := addsAt(step)
 			switch choice := random.IntN(adds + 6); {
 			case choice < adds:
 				queue.Add(step)
