@@ -325,7 +325,7 @@ func (w *world) divided() bool { return w.p[0].machine.layout != w.p[1].machine.
 // key identifies a world. Worlds with equal keys behave alike: ages of times are limited to
 // the longest duration that matters, and only the equality of versions and renewals counts.
 // Processes with the same layout can be exchanged.
-type key [4 + 26*processes]byte
+type key [4 + 27*processes]byte
 
 func (w *world) key() key {
 	a, b := w.ordered(0, 1), w.ordered(1, 0)
@@ -397,6 +397,7 @@ func (w *world) ordered(order ...int) key {
 		age(m.lastWrite, m.pending.Action != None, modelTimes.Retry)
 		age(m.lastAcquire, true, modelTimes.Deadline)
 		age(m.holdsFrom, true, modelTimes.Deadline)
+		age(m.currentAt, !m.lastAcquire.IsZero() && m.currentAt.After(m.holdsFrom), modelTimes.Deadline)
 		if m.lastAcquire.IsZero() {
 			put(0xff)
 		} else {

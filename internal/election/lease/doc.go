@@ -9,8 +9,8 @@
 // network does:
 //
 //   - The holder may work for Times.Deadline after it sent its last
-//     acknowledged write. The time of the response does not count, because it
-//     may be late.
+//     acknowledged write, or a read which showed that this write was not stored
+//     yet. The time of a response does not count, because it may be late.
 //   - The caller must end its runs at that deadline.
 //   - The holder releases the Lease only after its last run has ended.
 //   - A process is the holder only if it has written its name into the Lease
@@ -22,10 +22,10 @@
 // Another process may take the Lease once it has seen no renewal for the
 // duration in the Lease, or for its own Times.Duration if that is longer. It
 // counts from the time when it received the last renewal. So its wait ends
-// after the holder's deadline, because a write is sent before it is stored, and
-// stored before others receive it. The clocks of the processes may show
-// different times, and their rates may differ by the ratio of Duration to
-// Deadline.
+// after the holder's deadline, because both requests are sent before the write
+// is stored, and it is stored before others receive it. The clocks of the
+// processes may show different times, and their rates may differ by the ratio
+// of Duration to Deadline.
 //
 // The records are those of client-go's leader election, so programs with either
 // can share one Lease.

@@ -42,6 +42,10 @@ type Machine struct {
 	// lastWatchEvent is when a watch last delivered the newest record.
 	lastWatchEvent time.Time
 
+	// currentAt is when the last request was sent whose response had the newest
+	// known record. Any record that follows it was stored after that time.
+	currentAt time.Time
+
 	// acquired is Record.Acquired as this process wrote it, by which it
 	// recognizes its own records. It is zero after another client's record.
 	acquired time.Time
@@ -75,7 +79,8 @@ type Machine struct {
 
 	// The right to work.
 
-	// holdsFrom is when the last acknowledged Acquire was sent. The process may
+	// holdsFrom is the latest time before which the last acknowledged Acquire
+	// cannot have been stored, which is usually when it was sent. The process may
 	// work for Times.Deadline from then on, and not at all while it is zero.
 	holdsFrom time.Time
 

@@ -61,6 +61,52 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 	}
 }
 
+func TestMachine_countsASlowRenewalFromTheLastReadThatLacksIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		sent, arrives float64 // the renewal
+		timesOut      bool
+		readShowsIt   bool
+		holdsUntil    float64
+	}{
+		"slow":                        {sent: 2, arrives: 8, holdsUntil: 15},
+		"stored after its timeout":    {sent: 2, arrives: 8, timesOut: true, holdsUntil: 15},
+		"stored before the read":      {sent: 2, arrives: 8, readShowsIt: true, holdsUntil: 12},
+		"too late":                    {sent: 2, arrives: 13, holdsUntil: 12},
+		"not noticeable to client-go": {sent: 0.5, arrives: 8, holdsUntil: 10.5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, old := holder(t)
+			m.SetReady(false) // makes a renewal due after 0.5 s
+			renewal, _ := m.nextWatched(at(c.sent))
+			renewed := renewal.Record
+			renewed.Version++
+
+			shown := old
+			if c.readShowsIt {
+				shown = renewed
+			}
+			m.HandleResponse(at(6), Request{Read, old, at(5)}, shown)
+			if !c.readShowsIt && m.HoldsUntil() != at(10) {
+				t.Errorf("a read alone has moved the deadline to %v", m.HoldsUntil())
+			}
+
+			if c.timesOut {
+				m.HandleFailure(renewal)
+				if next, _ := m.nextWatched(at(7)); next.Action != Acquire || next == renewal {
+					t.Fatalf("got %+v; want a new renewal", next)
+				}
+			}
+
+			// Seeing the renewal a second time must change nothing.
+			m.HandleWatchEvent(at(c.arrives), renewed)
+			m.HandleResponse(at(c.arrives), Request{Read, renewed, at(c.arrives)}, renewed)
+			if m.HoldsUntil() != at(c.holdsUntil) {
+				t.Errorf("holds until %v; want %v", m.HoldsUntil(), at(c.holdsUntil))
+			}
+		})
+	}
+}
+
 func TestMachine_holdsAfterALostResponseIfTheWatchShowsTheRenewal(t *testing.T) {
 	m, _ := holder(t)
 	request, _ := m.nextWatched(at(5))

@@ -45,6 +45,9 @@ func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	if m.matchesKnownVersion(request.Record) || r.Version > m.record.Version {
 		m.adoptRecord(now, r)
 	}
+	if m.matchesKnownVersion(r) {
+		m.currentAt = later(m.currentAt, request.Sent)
+	}
 	m.updateLayoutAgreement(request.Sent, r)
 }
 
@@ -60,8 +63,8 @@ func (m *Machine) updateLayoutAgreement(from time.Time, r Record) {
 	if r.Missing || m.layout == "" {
 		return
 	}
-	if r.Layout == m.layout && from.After(m.agreedFrom) {
-		m.agreedFrom = from
+	if r.Layout == m.layout {
+		m.agreedFrom = later(m.agreedFrom, from)
 	}
 }
 
@@ -140,7 +143,15 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 		m.holdsFrom = time.Time{}
 	case !m.lastAcquire.IsZero() && r.Renewed.Equal(renewalTime(m.lastAcquire)):
 		m.updateLayoutAgreement(m.lastAcquire, r)
-		m.holdsFrom = m.lastAcquire
+		m.holdsFrom = later(m.holdsFrom, m.lastAcquire)
+	}
+
+	// If writes are slow, reads may have shown the old record long after a renewal
+	// was sent. Nobody can have seen the renewal before then, so it counts from that
+	// time, even if it has timed out meanwhile. That needs a renewal which client-go
+	// notices, and client-go compares whole seconds.
+	if m.HoldsLease(now) && r.Renewed.Unix() > old.Renewed.Unix() {
+		m.holdsFrom = later(m.holdsFrom, m.currentAt)
 	}
 }
 

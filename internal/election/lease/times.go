@@ -9,8 +9,8 @@ type Times struct {
 	// process may take it. It is rounded up to whole seconds in the Lease.
 	Duration time.Duration
 
-	// Deadline is how long the holder may work after it sent its last acknowledged
-	// write. It is less than Duration. The difference allows for clocks that run at
+	// Deadline is how long the holder may work after its last acknowledged write.
+	// It is less than Duration. The difference allows for clocks that run at
 	// different rates, and for runs that end slowly.
 	Deadline time.Duration
 
@@ -25,4 +25,12 @@ type Times struct {
 func elapsed(from, to time.Time) time.Duration {
 	wall := to.Round(0).Sub(from.Round(0)) // Round(0) strips the monotonic reading
 	return max(to.Sub(from), wall)
+}
+
+// later returns the later of two times.
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
