@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
+	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark/internal/election/lease"
 	"github.com/gocampus/hark/internal/informer"
@@ -178,27 +179,16 @@ func recordOf(object *coordinationv1.Lease) lease.Record {
 	}
 
 	version, _ := strconv.ParseUint(object.ResourceVersion, 10, 64) // the API promises a number
-	r := lease.Record{
-		Version: version,
-		Wanted:  object.Annotations[wantedByAnnotation],
-		Layout:  object.Annotations[layoutAnnotation],
-	}
-
 	spec := object.Spec
-	if spec.HolderIdentity != nil {
-		r.Holder = *spec.HolderIdentity
-	}
-	if spec.LeaseDurationSeconds != nil {
-		r.Duration = time.Duration(*spec.LeaseDurationSeconds) * time.Second
-	}
-	if spec.AcquireTime != nil {
-		r.Acquired = spec.AcquireTime.Time
-	}
-	if spec.RenewTime != nil {
-		r.Renewed = spec.RenewTime.Time
-	}
-	if spec.LeaseTransitions != nil {
-		r.Transitions = *spec.LeaseTransitions
+	r := lease.Record{
+		Version:     version,
+		Holder:      ptr.Deref(spec.HolderIdentity, ""),
+		Duration:    time.Duration(ptr.Deref(spec.LeaseDurationSeconds, 0)) * time.Second,
+		Acquired:    ptr.Deref(spec.AcquireTime, metav1.MicroTime{}).Time,
+		Renewed:     ptr.Deref(spec.RenewTime, metav1.MicroTime{}).Time,
+		Transitions: ptr.Deref(spec.LeaseTransitions, 0),
+		Wanted:      object.Annotations[wantedByAnnotation],
+		Layout:      object.Annotations[layoutAnnotation],
 	}
 
 	// A state that was written for another renewal no longer applies.

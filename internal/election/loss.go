@@ -29,7 +29,7 @@ const handOverPatience = time.Minute
 // mustEndAfter reports whether the process must end because a term has just
 // ended. The caller holds mu.
 func (s *shard) mustEndAfter(t *sharedTerm) bool {
-	wasPlanned := t.handsOver && s.machine.ActiveWork() == 0
+	wasPlanned := t.handOver.Err() != nil && s.machine.ActiveWork() == 0
 	hasTerm := func(other *shard) bool { return other.term != nil }
 	return s.hasWorked && !wasPlanned && !slices.ContainsFunc(s.shards, hasTerm)
 }

@@ -87,7 +87,7 @@ func (m *Member) Leave() {
 	// one that was lost, because it signals only a clean hand-over.
 	for _, t := range m.terms {
 		if t != nil && t.shard.term == t.shared {
-			t.closeEnding()
+			t.end()
 		}
 	}
 

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"log/slog"
 	"slices"
 	"time"
 
@@ -39,16 +40,15 @@ type holderHistory struct {
 }
 
 // recordMove compares the newest record with the one before. If the Lease has a
-// new holder, it adds the move to Elector.moves and returns it. Otherwise it
-// returns nil. The caller holds mu.
-func (s *shard) recordMove(now time.Time) *membership.Move {
+// new holder, it adds the move to Elector.moves. The caller holds mu.
+func (s *shard) recordMove(now time.Time) {
 	h := &s.history
 	next := s.machine.Record()
 	old := h.record
 	lastSuccess := h.lastSuccess
 	h.lastSuccess = s.lastSuccess
 	if next == old {
-		return nil
+		return
 	}
 
 	// A hand-over takes two records: the release, and then the new holder. Only
@@ -63,7 +63,7 @@ func (s *shard) recordMove(now time.Time) *membership.Move {
 	isSame := next.Holder == old.Holder && next.Acquired.Equal(old.Acquired)
 	isFree := next.Missing || next.Holder == ""
 	if isFree || isSame {
-		return nil
+		return
 	}
 
 	move := membership.Move{
@@ -77,12 +77,11 @@ func (s *shard) recordMove(now time.Time) *membership.Move {
 	if isFirstSight := old == (lease.Record{}); isFirstSight {
 		// The holder was there before this process looked, which is not a move.
 		h.since = next.Acquired
-		return nil
+		return
 	}
 
 	h.since = move.Time
 	s.addMove(move)
-	return &move
 }
 
 // moveTime returns when the holder of next took the Lease. lastSuccess is when
@@ -107,11 +106,17 @@ func moveTime(old, next lease.Record, lastSuccess, now time.Time) time.Time {
 }
 
 // addMove appends a move and drops the oldest ones. It keeps enough for a
-// failover of all shards, and the balancing that follows. The caller holds mu.
-func (e *Elector) addMove(move membership.Move) {
-	maxMoves := max(20, 2*len(e.shards))
-	excess := max(0, len(e.moves)+1-maxMoves)
-	e.moves = append(e.moves[excess:], move)
+// failover of all shards, and the balancing that follows. It logs the move unless
+// no former holder is known, as for a new Lease. The caller holds mu.
+func (s *shard) addMove(move membership.Move) {
+	maxMoves := max(20, 2*len(s.shards))
+	excess := max(0, len(s.moves)+1-maxMoves)
+	s.moves = append(s.moves[excess:], move)
+
+	if move.From != "" {
+		s.log(slog.LevelInfo, "lease has moved", "from", move.From, "to", move.To,
+			"at", move.Time, "reason", move.Reason.Message())
+	}
 }
 
 // releaseReason infers why a holder gave the Lease up. released is the record
