@@ -199,6 +199,14 @@ func TestMatch_limitsTheValuesThatItBuilds(t *testing.T) {
 		"object.list.map(v, v + v).join(',').size() > 0":               false,
 		"object.text.replace('a', '" + thousand + "', 1) != ''":        false,
 		"'%s'.format([object]) != '' && [object.list].flatten() != []": false,
+		repeated("1", "[v, v, v]", 5) + ".all(v, v == v)":              false,
+		"object.list.all(v, v in [object.text, v])":                    false,
+
+		repeated("1", "[v, v, v]", 24) + ".all(v, v == v)":                true,
+		repeated("dyn(1)", "{'a': v, 'b': v}", 40) + ".all(v, v == v)":    true,
+		repeated("dyn(1)", "[1, 2, 3].map(i, v)", 24) + ".all(v, v == v)": true,
+		repeated("dyn(1)", "optional.of([v, v])", 40) + ".all(v, v == v)": true,
+		repeated("[object.list]", "v + v", 20) + ".all(v, v == v)":        true,
 
 		repeated("object.text", "v + v", 7) + ".size() > 0":            true,
 		repeated("bytes(object.text)", "v + v", 7) + ".size() > 0":     true,
