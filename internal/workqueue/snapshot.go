@@ -163,11 +163,45 @@ func (q *Queue[T]) Snapshot() Snapshot[T] {
 	s, order := q.unsortedSnapshot()
 
 	// Sort outside the lock, so that the workers do not have to wait for it.
-	slices.SortFunc(s.Delayed, func(a, b Entry[T]) int {
-		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.sequence, b.sequence))
-	})
+	q.sortByDue(s.Delayed)
 	s.Queued = order.sort(s.Queued)
 	return s
+}
+
+// sortByDue sorts delayed entries, the earliest first. They are large, so it sorts their
+// indexes, and then moves each entry only once.
+func (q *Queue[T]) sortByDue(entries []Entry[T]) {
+	type source struct {
+		due      instant
+		sequence uint64
+		index    int
+	}
+	sources := make([]source, len(entries))
+	for i := range entries {
+		sources[i] = source{entries[i].Due.Sub(q.start), entries[i].sequence, i}
+	}
+	slices.SortFunc(sources, func(a, b source) int {
+		if a.due != b.due {
+			return cmp.Compare(a.due, b.due)
+		}
+		return cmp.Compare(a.sequence, b.sequence)
+	})
+
+	// Follow each cycle of the permutation. A finished place becomes its own source.
+	for first := range entries {
+		if sources[first].index == first {
+			continue
+		}
+		displaced := entries[first]
+		to := first
+		for from := sources[to].index; from != first; from = sources[to].index {
+			entries[to] = entries[from]
+			sources[to].index = to
+			to = from
+		}
+		entries[to] = displaced
+		sources[to].index = to
+	}
 }
 
 // unsortedSnapshot is the part of Snapshot that needs the lock. It also returns

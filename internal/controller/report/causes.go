@@ -51,6 +51,17 @@ func AppendCauses(causes []telemetry.Cause, more ...telemetry.Cause) []telemetry
 	return causes
 }
 
+// newestCause returns the last of some causes, which the caller must not modify. It
+// stays as it is when AppendCauses adds more.
+func newestCause(causes []telemetry.Cause) *telemetry.Cause {
+	last := &causes[len(causes)-1]
+	if len(causes) < maxCauses {
+		// A copy for each key would slow down the status of a long queue.
+		return last
+	}
+	return new(*last)
+}
+
 // continues reports whether next is an update of the object that earlier has
 // created or updated.
 func continues(next, earlier *telemetry.Cause) bool {

@@ -139,7 +139,7 @@ func (r *Reporter) Describe(k Key, s *telemetry.KeyStatus) {
 		err = n.err
 		s.Cause = n.current
 		if s.Cause == nil && len(n.causes) > 0 {
-			s.Cause = new(n.causes[len(n.causes)-1])
+			s.Cause = newestCause(n.causes)
 		}
 	}
 	ns.mu.Unlock()
