@@ -100,6 +100,7 @@ func TestOverview_saysWhoCausesTheLoad(t *testing.T) {
 		"shop 21 3m1s 2.0 MiB media – 200ms 29.0 MiB No namespace 2 3s 9 KiB All others 4 12s 1.0 MiB")
 	p.says(".load", "kubelet ≈ 2,400 Unknown, or a deletion ≈ 31 All others ≈ 7")
 	p.says("h2:has(+ .load)", "changes are sampled")
+	p.says(".load + p", "The cached bytes were counted")
 	p.click(".load a")
 	p.until("location.hash === '#/keys?namespace=shop'")
 }

@@ -395,7 +395,7 @@ func trouble() scene {
 				"writers": []object{
 					{"name": "kubelet", "changes": 2400}, {"name": "", "changes": 31},
 				},
-				"otherChanges": 7, "sampled": true,
+				"otherChanges": 7, "sampled": true, "bytesTime": at(25),
 			},
 			"informers": informers,
 			"controllers": []object{

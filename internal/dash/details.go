@@ -64,7 +64,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 
 	now := time.Now()
 	informers, ids := d.informerList(now)
-	snap := r.snapshotWithObjects() // first, so that the status comes from it too
+	snap := r.fullSnapshot() // first, so that the status comes from it too
 	status := r.controllerDocument(now, ids)
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 
@@ -73,7 +73,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(snap.objects, k) {
 		r.invalidateSnapshot()
-		snap = r.snapshotWithObjects()
+		snap = r.fullSnapshot()
 	}
 
 	// Take the key's state from the best source that knows it: the queue, the

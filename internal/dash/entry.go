@@ -30,7 +30,7 @@ type keyEntry struct {
 	ahead int
 	// failingSince is meaningful only if Failing is set. It starts as the time at
 	// which the current State began. If the key is being retried,
-	// recorder.addRuns moves it back to the first remembered failure since the
+	// addRuns moves it back to the first remembered failure since the
 	// last success.
 	failingSince time.Time
 }
@@ -102,6 +102,32 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 		e.Lane = k.Lane
 	}
 	return e
+}
+
+// addRuns completes an entry with what only the history knows: how long the last run
+// took, and since when the key has been waiting or failing.
+func (k *keyEntry) addRuns(runs runSummary) {
+	if k.State == waiting {
+		k.Since = runs.waitingSince
+	}
+	if runs.last == nil {
+		return
+	}
+	k.Duration = runs.last.Duration
+
+	// The queue knows only the last failure, and the history also the first.
+	if k.isRetried() && runs.last.failed {
+		k.failingSince = runs.firstTry.Ended
+	}
+
+	// Date a retrying key from its first failure, and a scheduled key from the
+	// run that asked for the next one.
+	switch k.State {
+	case retrying:
+		k.Since = k.failingSince
+	case scheduled:
+		k.Since = runs.last.Ended
+	}
 }
 
 // isRetried reports whether a key has failed since its last success, and is

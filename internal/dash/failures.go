@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
-	"unicode"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -30,7 +29,7 @@ var panicPrefix = strings.TrimSuffix((&workqueue.PanicError{}).Error(), "<nil>")
 type failureShape struct {
 	code string // see failureCode
 	// pattern is the key's error without IDs and quoted words. anonymous also
-	// lacks the key's own name and namespace. Both come from errorPatterns.
+	// lacks the key's own name and namespace. Both come from errorPatterns.set.
 	pattern, anonymous string
 }
 
@@ -39,11 +38,12 @@ type failureShape struct {
 type similarFailures struct {
 	failureShape
 	recorder *recorder
-	keys     []*keyEntry
+	keys     int
+	names    []watch.Key // of these keys, only in a full snapshot
 
 	// oldest is the key that has been failing longest, or that with the lowest ID among
 	// several. oldestID is its recorder.keyID.
-	oldest   *keyEntry
+	oldest   keyEntry
 	oldestID string
 }
 
@@ -56,41 +56,58 @@ type failureGroup struct {
 	first *similarFailures // the part with the oldest key, which represents the group
 }
 
-// collectFailures returns those of some keys that have failed since their last success.
-func (r *recorder) collectFailures(keys []keyEntry) (all []*similarFailures) {
-	byShape := map[failureShape]*similarFailures{}
-	for i := range keys {
-		k := &keys[i]
-		if !k.Failing {
-			continue
-		}
+// failureCollector sorts the failing keys of a controller by their failureShape.
+type failureCollector struct {
+	recorder   *recorder
+	keepsNames bool
+	all        []*similarFailures
+	byShape    map[string]*similarFailures
 
-		shape := failureShape{code: failureCode(k)}
-		shape.pattern, shape.anonymous = errorPatterns(k.Error, k.name)
-		f := byShape[shape]
-		if f == nil {
-			f = &similarFailures{failureShape: shape, recorder: r, oldest: k}
-			byShape[shape] = f
-			all = append(all, f)
-		}
+	// Most keys have a known shape, which these buffers find without an allocation.
+	patterns errorPatterns
+	shapeID  []byte
+}
 
-		f.keys = append(f.keys, k)
-		age := k.failingSince.Compare(f.oldest.failingSince)
-		if age < 0 || age == 0 && r.keyID(k.name) < r.keyID(f.oldest.name) {
-			f.oldest = k
-		}
+func newFailureCollector(r *recorder, keepsNames bool) *failureCollector {
+	return &failureCollector{recorder: r, keepsNames: keepsNames, byShape: map[string]*similarFailures{}}
+}
+
+// add adds a key that has failed since its last success.
+func (c *failureCollector) add(k *keyEntry) {
+	code := failureCode(k)
+	c.patterns.set(k.Error, k.name)
+	c.shapeID = c.patterns.appendTo(append(c.shapeID[:0], code...))
+	f := c.byShape[string(c.shapeID)]
+	if f == nil {
+		shape := failureShape{code, string(c.patterns.pattern), string(c.patterns.anonymous)}
+		f = &similarFailures{failureShape: shape, recorder: c.recorder, oldest: *k}
+		c.byShape[string(c.shapeID)] = f
+		c.all = append(c.all, f)
 	}
 
-	for _, f := range all {
-		f.oldestID = r.keyID(f.oldest.name)
+	f.keys++
+	if c.keepsNames {
+		f.names = append(f.names, k.name)
 	}
-	return all
+
+	age := k.failingSince.Compare(f.oldest.failingSince)
+	if age < 0 || age == 0 && c.recorder.keyID(k.name) < c.recorder.keyID(f.oldest.name) {
+		f.oldest = *k
+	}
+}
+
+// finish returns the failures of all added keys.
+func (c *failureCollector) finish() []*similarFailures {
+	for _, f := range c.all {
+		f.oldestID = c.recorder.keyID(f.oldest.name)
+	}
+	return c.all
 }
 
 // groupFailingKeys returns a problem for each group of keys that fail in the
 // same way, up to maxFailureLines for each code. A group may span controllers.
 func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
-	for code, failures := range failuresByCode(controllers) {
+	for code, failures := range failuresByCode(controllers, (*recorder).snapshot) {
 		list = append(list, describeFailures(code, groupByCause(code, failures))...)
 	}
 	return list
@@ -99,14 +116,14 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 // keysWithFailure returns the keys in the failureGroup with the given id.
 func keysWithFailure(controllers []*recorder, id string) sets.Set[controllerKey] {
 	found := sets.Set[controllerKey]{}
-	for code, failures := range failuresByCode(controllers) {
+	for code, failures := range failuresByCode(controllers, (*recorder).fullSnapshot) {
 		for _, group := range groupByCause(code, failures) {
 			if group.id != id {
 				continue
 			}
 			for _, part := range group.parts {
-				for _, k := range part.keys {
-					found.Insert(controllerKey{part.recorder, k.name})
+				for _, name := range part.names {
+					found.Insert(controllerKey{part.recorder, name})
 				}
 			}
 		}
@@ -121,10 +138,12 @@ type controllerKey struct {
 }
 
 // failuresByCode returns the failures of all controllers by their failureCode.
-func failuresByCode(controllers []*recorder) map[string][]*similarFailures {
+func failuresByCode(
+	controllers []*recorder, snapshotOf func(*recorder) *controllerSnapshot,
+) map[string][]*similarFailures {
 	byCode := map[string][]*similarFailures{}
 	for _, r := range controllers {
-		for _, f := range r.snapshot().failures {
+		for _, f := range snapshotOf(r).failures {
 			byCode[f.code] = append(byCode[f.code], f)
 		}
 	}
@@ -153,9 +172,9 @@ func failureCode(k *keyEntry) string {
 func groupByCause(code string, failures []*similarFailures) (groups []*failureGroup) {
 	frequency := map[string]int{}
 	for _, f := range failures {
-		frequency[f.pattern] += len(f.keys)
+		frequency[f.pattern] += f.keys
 		if f.anonymous != f.pattern {
-			frequency[f.anonymous] += len(f.keys)
+			frequency[f.anonymous] += f.keys
 		}
 	}
 
@@ -184,7 +203,7 @@ func groupByCause(code string, failures []*similarFailures) (groups []*failureGr
 
 func (g *failureGroup) add(f *similarFailures) {
 	g.parts = append(g.parts, f)
-	g.keys += len(f.keys)
+	g.keys += f.keys
 
 	age := f.oldest.failingSince.Compare(g.first.oldest.failingSince)
 	if cmp.Or(age, cmp.Compare(f.oldestID, g.first.oldestID)) < 0 {
@@ -215,96 +234,4 @@ func describeFailures(code string, groups []*failureGroup) (list []dashapi.Atten
 		list = append(list, a)
 	}
 	return list
-}
-
-// errorPatterns reduces an error to the words that describe its cause. In
-// pattern, URLs lose their paths, and quoted words and IDs become stars. In
-// anonymous, so do the words that contain the key's name or namespace. For the
-// key shop/web:
-//
-//	message    sync web-tls: job "a" got 503 from 10.0.0.7
-//	pattern    sync web-tls job * got 503 from *
-//	anonymous  sync * job * got 503 from *
-func errorPatterns(message string, k watch.Key) (pattern, anonymous string) {
-	words := make([]string, 0, 32) // most errors fit, and then it stays on the stack
-	for word := range strings.FieldsFuncSeq(withoutURLPaths(message), separatesWords) {
-		words = append(words, word)
-	}
-
-	for i, word := range words {
-		// Short numbers stay, because 403 and 503 are different causes.
-		const longestCode = 3
-		isID := len(word) > longestCode && strings.ContainsFunc(word, isASCIIDigit)
-		isQuoted := isQuote(word[0]) || isQuote(word[len(word)-1])
-		if isID || isQuoted {
-			words[i] = "*"
-		}
-	}
-	pattern = strings.Join(words, " ")
-
-	for i, word := range words {
-		if hasName(word, k.Name) || hasName(word, k.Namespace) {
-			words[i] = "*"
-		}
-	}
-	return pattern, strings.Join(words, " ")
-}
-
-// withoutURLPaths replaces each URL, from its "://" on, by a space and its host. A
-// regular expression would take as long as all the rest of errorPatterns.
-func withoutURLPaths(text string) string {
-	before, rest, hasURL := strings.Cut(text, "://")
-	if !hasURL {
-		return text
-	}
-
-	var result strings.Builder
-	result.Grow(len(text))
-	for hasURL {
-		result.WriteString(before)
-		result.WriteByte(' ')
-
-		host := rest[:indexOrEnd(rest, "/"+urlEnds)]
-		if host != "" {
-			result.WriteString(host)
-
-			// If a closing quote stayed next to the host, errorPatterns would take the
-			// host for a quoted word and hide it.
-			rest = strings.TrimPrefix(rest[indexOrEnd(rest, urlEnds):], `"`)
-		}
-		before, rest, hasURL = strings.Cut(rest, "://")
-	}
-	result.WriteString(before)
-	return result.String()
-}
-
-// urlEnds holds the characters that end a URL in an error.
-const urlEnds = "\" \t\n\f\r"
-
-// indexOrEnd is like strings.IndexAny, but returns the length of text instead of -1.
-func indexOrEnd(text, chars string) int {
-	if i := strings.IndexAny(text, chars); i >= 0 {
-		return i
-	}
-	return len(text)
-}
-
-func separatesWords(r rune) bool {
-	switch r {
-	case '-', '_', '.', '"', '\'':
-		return false
-	}
-	return !unicode.IsLetter(r) && !unicode.IsDigit(r)
-}
-
-func isASCIIDigit(r rune) bool { return '0' <= r && r <= '9' }
-
-func isQuote(c byte) bool { return c == '"' || c == '\'' }
-
-// hasName reports whether a word is a name, or is made from it, as web-tls and
-// web.shop.svc are from web.
-func hasName(word, name string) bool {
-	// With a hyphen at both ends, only whole parts match: web is not in webhook.
-	delimit := func(text string) string { return "-" + strings.ReplaceAll(text, ".", "-") + "-" }
-	return strings.Contains(word, name) && strings.Contains(delimit(word), delimit(name))
 }

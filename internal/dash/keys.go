@@ -86,7 +86,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 // visit must not modify its argument, which may belong to a shared snapshot.
 // Nor may it keep the argument, which may be reused for the next key.
 func (r *recorder) forEachKey(visit func(*keyEntry)) {
-	snap := r.snapshotWithObjects()
+	snap := r.fullSnapshot()
 	for i := range snap.keys {
 		visit(&snap.keys[i])
 	}
@@ -174,7 +174,7 @@ func (s *keySearch) trimRows() {
 // remembered reconciles, but are neither in the queue nor in the cache.
 // forEachKey visits all other keys.
 func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
-	snap := r.snapshot()
+	snap := r.fullSnapshot()
 	for name := range snap.lastRuns {
 		k := snap.historyOnlyEntry(name)
 		if _, known := snap.keyIndex[name]; known || !s.matchesText(&k) {

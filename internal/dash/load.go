@@ -24,8 +24,10 @@ type loadCache struct {
 	document dashapi.Load
 	expires  time.Time // zero until the first Load is computed
 
-	// bytes holds the size of the cached objects by namespace, until bytesExpire.
+	// bytes holds the size of the cached objects by namespace, as it was at bytesTime,
+	// until bytesExpire.
 	bytes       map[string]int
+	bytesTime   time.Time
 	bytesExpire time.Time
 }
 
@@ -40,13 +42,16 @@ func (d *Dashboard) loadDocument() dashapi.Load {
 	defer d.load.mu.Unlock()
 
 	now := time.Now()
-	if now.Before(d.load.expires) {
-		return d.load.document
+	if !now.Before(d.load.expires) {
+		d.load.document = d.measureLoad(now)
+		d.load.expires = now.Add(cacheTime(time.Since(now)))
 	}
 
-	load := d.measureLoad(now)
-	d.load.document = load
-	d.load.expires = now.Add(cacheTime(time.Since(now)))
+	// As in oldSnapshot, old figures must not pass for current.
+	load := d.load.document
+	if now.Sub(d.load.bytesTime) >= settleTime {
+		load.BytesTime = d.load.bytesTime
+	}
 	return load
 }
 
@@ -137,6 +142,7 @@ func (d *Dashboard) bytesByNamespace(now time.Time) map[string]int {
 	for namespace, size := range sizes {
 		d.load.bytes[strings.Clone(namespace)] = size
 	}
+	d.load.bytesTime = now
 	d.load.bytesExpire = now.Add(min(time.Duration(objects)*bytesCacheTime, maxCacheTime))
 	return d.load.bytes
 }

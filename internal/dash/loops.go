@@ -66,10 +66,9 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 // slowed down, each with the time at which its loop began.
 func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {
 	since := map[watch.Key]time.Time{}
-	for k, last := range r.snapshot().lastRuns {
-		if last.loop.Runs < minLoopRuns || last.loop.Rest > 0 {
-			continue
-		}
+	snap := r.snapshot()
+	for _, k := range snap.looping {
+		last := snap.lastRuns[k]
 
 		// Nothing reports the end of a loop. Assume that it has ended if the key
 		// has not run for twice its average interval, plus a margin.

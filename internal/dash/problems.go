@@ -227,9 +227,7 @@ func (r *recorder) keysWithMissingObjects() []dashapi.Attention {
 	// example does not change with the order of the map.
 	var example *watch.Key
 	for k := range snap.missing {
-		i, hasState := snap.keyIndex[k]
-		isShownOtherwise := hasState && (snap.keys[i].Failing || snap.keys[i].State == running)
-		if !isShownOtherwise && (example == nil || k.Compare(*example) < 0) {
+		if !snap.missingButActive[k] && (example == nil || k.Compare(*example) < 0) {
 			example = &k
 		}
 	}

@@ -69,7 +69,7 @@ func (d *Dashboard) requeueKey(id string) (whyNot string) {
 
 	// A key in the queue needs no object, because the reconcile of a deletion may
 	// be retried too. Any other key must be that of a cached object.
-	snap := r.snapshot()
+	snap := r.fullSnapshot()
 	if i, ok := snap.keyIndex[k]; ok {
 		if entry := &snap.keys[i]; !canRunSooner(entry) {
 			return entry.State

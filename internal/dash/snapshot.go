@@ -32,31 +32,35 @@ type controllerSnapshot struct {
 	fights      []telemetry.Fight  // objects in which another writer undoes its changes
 	moves       []membership.Move  // the last changes of the holders of its Leases
 
-	// objects holds the keys of all cached objects of the controller's own kind, if
-	// hasObjects is set: see snapshotWithObjects.
-	objects    []watch.Key
-	hasObjects bool
-
+	// isFull is set if the snapshot has objects, keys, keyIndex and the names in
+	// failures: see fullSnapshot.
+	isFull bool
+	// objects holds the keys of all cached objects of the controller's own kind.
+	objects []watch.Key
 	// keys holds the keys that are not idle, for example because they are queued,
 	// running or failing. Such a key need not have an object.
 	keys []keyEntry
 	// keyIndex holds the index in keys of each of those keys.
 	keyIndex map[watch.Key]int
-	// notable holds those of keys that are running, stuck, waiting or slowed down. The
-	// overview looks for these several times a second, and they are usually few.
+
+	// notable holds the keys that are running, stuck, waiting or slowed down. They are
+	// usually few.
 	notable []*keyEntry
-	// queuedByNamespace counts those of keys that are queued.
+	// queuedByNamespace counts the keys that are queued.
 	queuedByNamespace map[string]int
-	// failures holds those of keys that are failing.
+	// failures sums up the keys that are failing.
 	failures []*similarFailures
 	// missing holds the keys whose reconciles have tried to read an object that is
 	// not in the cache, each with one such read. It is nil if the controller does
 	// not track reads.
 	missing map[watch.Key]telemetry.Read
+	// missingButActive holds those of them that are failing or running.
+	missingButActive map[watch.Key]bool
 
 	// These come from the recorder's histories.
 	lastRuns map[watch.Key]*finishedRun // the last run of each key
 	frequent map[watch.Key]int          // runs in the last minute, if at least frequentRuns
+	looping  []watch.Key                // whose last run was in a long loop, but not slowed down
 }
 
 // missingObjectOf names an object that the reconcile of k has tried to read but
@@ -78,9 +82,9 @@ type snapshotCache struct {
 	mu     sync.Mutex
 	newest *controllerSnapshot // nil at first, and after invalidateSnapshot
 
-	// objectsUsed is set if snapshotWithObjects has returned the last snapshot. The
-	// next one then gets objects too, so that it need not be taken twice.
-	objectsUsed bool
+	// fullUsed is set if fullSnapshot has returned the last snapshot. The
+	// next one is then full too, so that it need not be taken twice.
+	fullUsed bool
 }
 
 // A result is reused for costFactor times as long as it took to make, within these
@@ -97,38 +101,38 @@ func cacheTime(took time.Duration) time.Duration {
 	return min(max(minCacheTime, costFactor*took), maxCacheTime)
 }
 
-// snapshot returns a snapshot of the controller. It may be slightly old, and may
-// lack the objects.
+// snapshot returns a snapshot of the controller. It may be slightly old, and need
+// not be full.
 func (r *recorder) snapshot() *controllerSnapshot {
 	r.snapshots.mu.Lock()
 	defer r.snapshots.mu.Unlock()
 
 	if cached := r.snapshots.newest; cached == nil || cached.hasExpired(time.Now()) {
-		r.renewSnapshot(r.snapshots.objectsUsed)
+		r.renewSnapshot(r.snapshots.fullUsed)
 	}
 	return r.snapshots.newest
 }
 
-// snapshotWithObjects is like snapshot, but the result has the objects. The overview
-// does without them, because there may be far more objects than keys that are not idle.
-func (r *recorder) snapshotWithObjects() *controllerSnapshot {
+// fullSnapshot is like snapshot, but the result has each key. The overview needs only
+// sums and a few keys, which take much less time and memory.
+func (r *recorder) fullSnapshot() *controllerSnapshot {
 	r.snapshots.mu.Lock()
 	defer r.snapshots.mu.Unlock()
 
 	cached := r.snapshots.newest
-	if cached == nil || !cached.hasObjects || cached.hasExpired(time.Now()) {
-		r.renewSnapshot(true /* with objects */)
+	if cached == nil || !cached.isFull || cached.hasExpired(time.Now()) {
+		r.renewSnapshot(true /* full */)
 	}
-	r.snapshots.objectsUsed = true
+	r.snapshots.fullUsed = true
 	return r.snapshots.newest
 }
 
 // renewSnapshot replaces the newest snapshot. The caller holds snapshots.mu.
-func (r *recorder) renewSnapshot(withObjects bool) {
+func (r *recorder) renewSnapshot(isFull bool) {
 	// The collector may free the old snapshot while the new one is taken.
 	r.snapshots.newest = nil
-	r.snapshots.newest = r.takeSnapshot(time.Now(), withObjects)
-	r.snapshots.objectsUsed = false
+	r.snapshots.newest = r.takeSnapshot(time.Now(), isFull)
+	r.snapshots.fullUsed = false
 }
 
 // hasExpired reports whether a snapshot is too old to be reused.
@@ -152,11 +156,11 @@ func (r *recorder) dropOutdatedSnapshot() {
 }
 
 // takeSnapshot returns a new snapshot of the controller.
-func (r *recorder) takeSnapshot(now time.Time, withObjects bool) *controllerSnapshot {
+func (r *recorder) takeSnapshot(now time.Time, isFull bool) *controllerSnapshot {
 	// Read the objects before the keys. Otherwise an object that is added in
 	// between would have no key, and seem to be done.
 	var objects []watch.Key
-	if withObjects {
+	if isFull {
 		objects = slices.Collect(r.controller.Objects)
 	}
 	status := r.controller.Status()
@@ -170,8 +174,7 @@ func (r *recorder) takeSnapshot(now time.Time, withObjects bool) *controllerSnap
 		fights:      status.Fights,
 		moves:       status.Replicas.Moves,
 		objects:     objects,
-		hasObjects:  withObjects,
-		lastRuns:    map[watch.Key]*finishedRun{},
+		isFull:      isFull,
 		status: dashapi.Controller{
 			Name:         r.name,
 			Kind:         status.Kind.String(),
@@ -197,22 +200,29 @@ func (r *recorder) takeSnapshot(now time.Time, withObjects bool) *controllerSnap
 		doc.State = notStarted
 	}
 	addReplicas(doc, status.Replicas, now)
-	snap.addKeys(keys, &status)
-	r.addRuns(snap)
-	snap.failures = r.collectFailures(snap.keys)
+	r.addKeys(snap, keys, &status, r.addRuns(snap))
 
 	snap.took = time.Since(now)
 	return snap
 }
 
-// addKeys fills in the keys that are not idle, and counts them by state.
-func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemetry.Status) {
-	doc := &s.status
-	s.keys = make([]keyEntry, len(keys))
-	s.keyIndex = make(map[watch.Key]int, len(keys))
+// addKeys adds the keys that are not idle to a new snapshot, and counts them by state.
+// runs comes from addRuns.
+func (r *recorder) addKeys(
+	s *controllerSnapshot, keys []telemetry.KeyStatus, status *telemetry.Status, runs map[watch.Key]runSummary,
+) {
+	if s.isFull {
+		s.keys = make([]keyEntry, 0, len(keys))
+		s.keyIndex = make(map[watch.Key]int, len(keys))
+	}
 	s.queuedByNamespace = map[string]int{}
-	for i, k := range keys {
-		entry := newKeyEntry(&k, doc.ObjectKind)
+	s.missingButActive = map[watch.Key]bool{}
+
+	doc := &s.status
+	failures := newFailureCollector(r, s.isFull)
+	for i := range keys {
+		k := &keys[i]
+		entry := newKeyEntry(k, doc.ObjectKind)
 		if k.State == telemetry.Queued && !status.LengthOnly {
 			// Queued keys come in the order in which they will run, so those that
 			// were counted so far are ahead of this one.
@@ -223,17 +233,13 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 			// The classes of priority are those of Hark's own queue.
 			entry.Class = ""
 		}
-
-		s.keys[i] = entry
-		s.keyIndex[k.Key] = i
-		countKey(&doc.Keys, &s.keys[i])
-		if entry.State == queued {
-			s.queuedByNamespace[k.Key.Namespace]++
+		if summary, hasHistory := runs[k.Key]; hasHistory {
+			entry.addRuns(summary)
 		}
 
-		isActive := entry.State == running || entry.State == waiting
-		if isActive || entry.Stuck || entry.loop != nil {
-			s.notable = append(s.notable, &s.keys[i])
+		s.addKey(&entry)
+		if entry.Failing {
+			failures.add(&entry)
 		}
 
 		hasKnownWait := k.State == telemetry.Queued && !k.Since.IsZero()
@@ -241,6 +247,7 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 			doc.OldestQueued = k.Since
 		}
 	}
+	s.failures = failures.finish()
 
 	// Another library's queue may reveal only its length. Then the keys above do
 	// not tell how many are queued, nor since when.
@@ -252,6 +259,27 @@ func (s *controllerSnapshot) addKeys(keys []telemetry.KeyStatus, status *telemet
 	// An idle key can have a missing object too, and the loop has not visited the
 	// idle keys. So replace its count.
 	doc.Keys.MissingObject = len(s.missing)
+}
+
+// addKey counts a key, and keeps a copy where the snapshot needs one.
+func (s *controllerSnapshot) addKey(k *keyEntry) {
+	if s.isFull {
+		s.keyIndex[k.name] = len(s.keys)
+		s.keys = append(s.keys, *k)
+	}
+
+	countKey(&s.status.Keys, k)
+	if k.State == queued {
+		s.queuedByNamespace[k.name.Namespace]++
+	}
+	if k.MissingObject != "" && (k.Failing || k.State == running) {
+		s.missingButActive[k.name] = true
+	}
+
+	isActive := k.State == running || k.State == waiting
+	if isActive || k.Stuck || k.loop != nil {
+		s.notable = append(s.notable, new(*k))
+	}
 }
 
 // notStarted is the state of a controller whose caches are not complete yet.
@@ -274,47 +302,37 @@ func (r *recorder) invalidateSnapshot() {
 	r.snapshots.newest = nil
 }
 
+// runSummary is what the entry of a key needs from its history.
+type runSummary struct {
+	waitingSince time.Time
+	last         *finishedRun // nil if no run has ended
+	firstTry     *finishedRun // of the series of failures, if last has failed
+}
+
 // addRuns completes a new snapshot with what only the histories know: the last
-// run of each key, which keys run very often, and since when a key has been
-// waiting or failing. snap.keys must be filled in already.
-func (r *recorder) addRuns(snap *controllerSnapshot) {
+// run of each key, and which keys run very often. It returns their summaries.
+func (r *recorder) addRuns(snap *controllerSnapshot) map[watch.Key]runSummary {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	snap.frequent = map[watch.Key]int{}
+	snap.lastRuns = make(map[watch.Key]*finishedRun, len(r.keys))
+	summaries := make(map[watch.Key]runSummary, len(r.keys))
 	for k, history := range r.keys {
-		i, hasEntry := snap.keyIndex[k]
-		if hasEntry && snap.keys[i].State == waiting {
-			snap.keys[i].Since = history.waitingSince
-		}
-
 		if len(history.runs) == 0 {
+			summaries[k] = runSummary{waitingSince: history.waitingSince}
 			continue
 		}
+
 		last := history.runs[len(history.runs)-1]
+		summaries[k] = runSummary{history.waitingSince, last, history.runs[history.firstTry()]}
 		snap.lastRuns[k] = last
+		if last.loop.Runs >= minLoopRuns && last.loop.Rest <= 0 {
+			snap.looping = append(snap.looping, k)
+		}
 		if runs := history.recent.total(snap.time); runs >= frequentRuns {
 			snap.frequent[k] = runs
 		}
-
-		if !hasEntry {
-			continue
-		}
-		entry := &snap.keys[i]
-		entry.Duration = last.Duration
-
-		// The queue knows only the last failure, and the history also the first.
-		if entry.isRetried() && last.failed {
-			entry.failingSince = history.runs[history.firstTry()].Ended
-		}
-
-		// Date a retrying key from its first failure, and a scheduled key from the
-		// run that asked for the next one.
-		switch entry.State {
-		case retrying:
-			entry.Since = entry.failingSince
-		case scheduled:
-			entry.Since = last.Ended
-		}
 	}
+	return summaries
 }

@@ -2,15 +2,17 @@
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { duration, link, size, soft } from './parts.js';
+import { age, duration, link, note, size, soft } from './parts.js';
 
-export function load({ load: shares = {}, controllers, informers }) {
-  const { namespaces = [], others, writers = [], sampled } = shares;
+export function load(data) {
+  const { load: shares = {}, controllers, informers } = data;
+  const { namespaces = [], others, writers = [], sampled, bytesTime } = shares;
   if (!namespaces.length) return '';
 
   return html`<section><h2>${t('load')} ${soft(t(sampled ? 'loadSampled' : 'loadWindow'))}</h2>
     <div class="load">${namespaceTable(namespaces, others, controllers, informers)}
-      ${writers.length > 0 && writerTable(shares)}</div></section>`;
+      ${writers.length > 0 && writerTable(shares)}</div>
+    ${bytesTime && note(t('oldBytes', { age: age(bytesTime, data) }))}</section>`;
 }
 
 function namespaceTable(namespaces, others, controllers, informers) {

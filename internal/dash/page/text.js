@@ -359,6 +359,10 @@ const texts = {
     'changes and reconciles of about the last minute, including those that began earlier; changes are sampled',
     '统计最近约一分钟的变化和调谐，更早开始的调谐也计入，变化次数为抽样估算',
   ],
+  oldBytes: [
+    'The cached bytes were counted {age} ago, because that takes long with so many objects.',
+    '对象很多，统计很耗时，所以缓存大小是 {age} 前的数据。',
+  ],
   namespace: ['Namespace', '命名空间'],
   queuedKeys: ['Queued', '排队'],
   workerTime: ['Worker time', 'worker 时间'],

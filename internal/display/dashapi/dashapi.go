@@ -97,6 +97,9 @@ type Load struct {
 	// sums of the rest.
 	Namespaces []NamespaceLoad `json:"namespaces,omitempty"`
 	Others     NamespaceLoad   `json:"others,omitzero"`
+	// BytesTime is when their Bytes were counted, if that was several seconds ago.
+	// With many objects, they are counted only about every 30 s.
+	BytesTime time.Time `json:"bytesTime,omitzero"`
 	// Writers are the field managers with the most changes in about the last
 	// minute, the busiest first. OtherChanges is the sum of the rest. A change
 	// counts once for each controller that watches the object.

@@ -125,6 +125,9 @@ var (
 	DashLoadTitle = message(
 		"Who causes the load? About the last minute counts, including reconciles that began earlier.",
 		"负载来自哪里？按最近约一分钟统计，更早开始的调谐也计入。")
+	DashOldBytes = message(
+		"The cached bytes were counted {age} ago, because that takes long with so many objects.",
+		"对象很多，统计很耗时，所以缓存大小是 {age} 前的数据。")
 	DashSampled     = message("Changes are estimated from a sample.", "变化次数为抽样估算。")
 	HeadNamespace   = message("NAMESPACE", "命名空间")
 	HeadWorkerTime  = message("WORKER TIME", "WORKER 时间")

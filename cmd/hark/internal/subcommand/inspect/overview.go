@@ -24,7 +24,7 @@ func formatOverview(env *cmdutil.Env, status *dashapi.Status, failing []dashapi.
 		formatControllers(env, status),
 		formatInformers(env, status),
 		formatMoves(env, status.Moves),
-		formatLoad(env, &status.Load, status.Controllers),
+		formatLoad(env, &status.Load, status.Controllers, status.Time),
 		formatFailingKeys(env, failing, status.Time),
 	}
 
@@ -180,7 +180,9 @@ func formatMoves(env *cmdutil.Env, moves []dashapi.Move) []string {
 // formatLoad returns the tables of the namespaces and the field managers
 // (writers) that cause the most load. It returns neither if the dashboard knows
 // no namespace with load.
-func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Controller) []string {
+func formatLoad(
+	env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Controller, now time.Time,
+) []string {
 	if len(load.Namespaces) == 0 {
 		return nil
 	}
@@ -208,6 +210,9 @@ func formatLoad(env *cmdutil.Env, load *dashapi.Load, controllers []dashapi.Cont
 	}
 
 	lines := append([]string{env.Say(text.DashLoadTitle)}, alignColumns(rows)...)
+	if !load.BytesTime.IsZero() {
+		lines = append(lines, env.Say(text.DashOldBytes, "age", formatAge(load.BytesTime, now)))
+	}
 	return appendSection(lines, formatWriters(env, load))
 }
 
