@@ -11,15 +11,23 @@ import (
 // This file takes a term through its states. The Elector calls runTerm for each
 // Lease that this process gets, in a goroutine of its own.
 
-// TermListener is implemented by a layer (a wrapper around Reconcile) that
-// keeps state for the keys of a term. The terms of different shards call it
-// concurrently.
-type TermListener interface {
+// Listener is implemented by a layer (a wrapper around Reconcile) that keeps
+// state for keys. The terms of different shards call it concurrently, whereas the
+// calls for parts come one at a time.
+type Listener interface {
 	// TermBegins is called when the caches are current, before the first reconcile.
 	TermBegins(context.Context, *Term)
 	// TermEnded is called at the end of each term, even if TermBegins was not.
 	// The reconciles of the term have ended by then, except for stuck ones.
 	TermEnded(*Term)
+
+	// PartOpened is called when the keys of a part can be reconciled, after a
+	// time in which they could not.
+	PartOpened(Part)
+	// PartLeft is called at least once after a part has left the scope. The part
+	// may enter it again during the call, so ask Controller.Covers before
+	// dropping the state of a key.
+	PartLeft(Part)
 }
 
 // runTerm runs the term of a Lease, or the only term if lease is nil. It blocks until
@@ -74,7 +82,7 @@ func (c *Controller) beginTerm(ctx context.Context, t *Term) bool {
 		}
 	}
 
-	for _, l := range c.listeners {
+	for _, l := range c.scope.listeners {
 		l.TermBegins(t.ctx, t)
 	}
 
@@ -129,7 +137,7 @@ func (c *Controller) closeTerm(t *Term) {
 // keep their states, so that the last status can show them.
 func (c *Controller) endTerm(t *Term) {
 	c.scheduler.setTerm(t.shard, nil)
-	for _, l := range c.listeners {
+	for _, l := range c.scope.listeners {
 		l.TermEnded(t)
 	}
 

@@ -7,18 +7,6 @@ import (
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
-// ScopeListener is implemented by a layer (a wrapper around Reconcile) that
-// keeps state for keys. Its methods are called one at a time.
-type ScopeListener interface {
-	// PartOpened is called when the keys of a part can be reconciled, after a
-	// time in which they could not.
-	PartOpened(Part)
-	// PartLeft is called at least once after a part has left the scope. The part
-	// may enter it again during the call, so ask Controller.Covers before
-	// dropping the state of a key.
-	PartLeft(Part)
-}
-
 // scopeFollower queues the keys of the parts that open, and forgets those of the
 // parts that leave: see part.go. It needs no lock, because after the start only
 // the goroutine of run uses its state.
@@ -26,7 +14,7 @@ type scopeFollower struct {
 	sources   *sourceSet
 	scheduler *scheduler
 	mapper    *mapper
-	listeners []ScopeListener
+	listeners []Listener // the terms call them too
 
 	changes *scope.Changes     // the names of the parts that have changed
 	flushes chan chan struct{} // the requests of flush

@@ -18,7 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
-// termRecorder is a controller.TermListener that records the beginning and the
+// termRecorder is a controller.Listener that records the beginning and the
 // end of each term.
 type termRecorder struct {
 	rig.Lines
@@ -35,6 +35,9 @@ func (r *termRecorder) TermBegins(ctx context.Context, _ *controller.Term) {
 }
 
 func (r *termRecorder) TermEnded(*controller.Term) { r.Add("ended") }
+
+func (r *termRecorder) PartOpened(controller.Part) {}
+func (r *termRecorder) PartLeft(controller.Part)   {}
 
 // wantStandby checks that a controller refuses work. If it accepted a key, the
 // caller would count on a reconcile that does not come.

@@ -20,14 +20,12 @@ import (
 func NewTracker(c *controller.Controller) *reads.Tracker {
 	tracker := reads.New(c.Covers)
 	c.Listen(listener{tracker})
-	c.ListenToScope(listener{tracker})
 	return tracker
 }
 
 // listener forgets the reads of keys when this process gives up their Lease,
 // which ends a controller.Term, or stops watching their namespace, which is in
-// a controller.Part. It implements controller.TermListener and
-// controller.ScopeListener.
+// a controller.Part. It implements controller.Listener.
 type listener struct{ tracker *reads.Tracker }
 
 func (l listener) TermBegins(context.Context, *controller.Term) {}

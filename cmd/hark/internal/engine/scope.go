@@ -59,7 +59,7 @@ func (e *Engine) flushScoped(ctx context.Context) error {
 	return nil
 }
 
-// PartOpened implements controller.ScopeListener. It queues the keys that have
+// PartOpened implements controller.Listener. It queues the keys that have
 // removed objects, which the controller cannot find in the stores. The
 // controller itself queues the keys whose objects exist.
 func (e *Engine) PartOpened(p controller.Part) {
@@ -76,7 +76,7 @@ func (e *Engine) PartOpened(p controller.Part) {
 // notRunBeforeLeaving is the error of work that is given up with its namespace.
 const notRunBeforeLeaving = "not run, and its namespace is no longer watched"
 
-// PartLeft implements controller.ScopeListener. It drops the removed objects of
+// PartLeft implements controller.Listener. It drops the removed objects of
 // the part, and passes the keys of those that were still waiting for a run to
 // Options.OnLeft.
 func (e *Engine) PartLeft(p controller.Part) {
