@@ -17,8 +17,10 @@ import (
 // not lead or is about to give up.
 var ErrNotWorking = telemetry.ErrNotWorking
 
-// enqueue is Controller.Enqueue.
-func (s *scheduler) enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
+// Enqueue requests a reconcile of a key, now or after a delay. The cause tells
+// observers why; the zero cause tells them nothing. Enqueue returns
+// ErrNotWorking if the key has no term, or its term is closing.
+func (s *scheduler) Enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	// Options.Lane chooses the group with which the key shares its turns in the
 	// queue. It is the user's code, so it is called before the lock is taken.
 	if o.Lane == "" && s.options.Lane != nil {
@@ -29,7 +31,7 @@ func (s *scheduler) enqueue(k Key, cause telemetry.Cause, o workqueue.AddOptions
 	return s.enqueueLocked(k, cause, o)
 }
 
-// enqueueLocked is enqueue for a caller that holds mu and has chosen the lane.
+// enqueueLocked is Enqueue for a caller that holds mu and has chosen the lane.
 func (s *scheduler) enqueueLocked(k Key, cause telemetry.Cause, o workqueue.AddOptions) error {
 	t := s.termOf(k)
 	if t == nil {
@@ -73,14 +75,16 @@ func isDueNow(o workqueue.AddOptions) bool {
 	return o == workqueue.AddOptions{Class: o.Class, Lane: o.Lane, Batch: o.Batch}
 }
 
-// enqueueOrDrop is enqueue for a caller that need not know whether the key was
+// enqueueOrDrop is Enqueue for a caller that need not know whether the key was
 // accepted, because the next term queues every key anyway.
 func (s *scheduler) enqueueOrDrop(k Key, cause telemetry.Cause, o workqueue.AddOptions) {
-	_ = s.enqueue(k, cause, o)
+	_ = s.Enqueue(k, cause, o)
 }
 
-// enqueueChange is Controller.EnqueueChange.
-func (s *scheduler) enqueueChange(k Key, cause telemetry.Cause, author workqueue.Author, batch string) {
+// EnqueueChange requests a reconcile because an object has changed. It also
+// passes the change to DetectFight, so the caller must hold no lock. batch is
+// the result of BatchOf, or "".
+func (s *scheduler) EnqueueChange(k Key, cause telemetry.Cause, author workqueue.Author, batch string) {
 	s.enqueueOrDrop(k, cause, workqueue.AddOptions{Author: author, Batch: batch})
 	s.reporter.DetectFight(k, cause, author)
 }

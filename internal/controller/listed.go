@@ -106,7 +106,7 @@ func CompareNewestFirst(a, b *wire.Object) int {
 func (m *mapper) enqueueMappedKeys(
 	ctx context.Context, wanted func(Key) bool, reason telemetry.Reason,
 ) {
-	lacksObject := func(k Key) bool { return wanted(k) && m.sources.object(k) == nil }
+	lacksObject := func(k Key) bool { return wanted(k) && m.sources.Object(k) == nil }
 	for _, s := range m.sources.all() {
 		if s.Primary || s.Map == nil {
 			continue

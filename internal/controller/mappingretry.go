@@ -62,10 +62,16 @@ func (m *mapper) noteMapping(
 	// The key's strings may point into the object, which must not be kept alive.
 	o := mappedObject{source: s, key: objectKey.Clone()}
 	handled := m.mergeHandledKeys(earlier, wanted, keys, hasFailed)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if hasFailed {
-		m.scheduleRetry(o, handled)
-	} else {
-		m.updateRetry(o, handled)
+		m.failedMappings.AddRateLimited(o)
+	}
+
+	// If the last retry has ended meanwhile, nothing would remove the entry.
+	if _, isRetried := m.handledKeys[o]; isRetried || hasFailed {
+		m.handledKeys[o] = handled
 	}
 }
 
@@ -87,7 +93,7 @@ func (m *mapper) mergeHandledKeys(
 	// Add the keys that this call has returned.
 	for _, k := range keys {
 		switch {
-		case m.sources.object(k) != nil:
+		case m.sources.Object(k) != nil:
 			// After a success, keeping these keys would only cost memory, because
 			// the retry skips a key that has an object.
 			if hasFailed {
@@ -101,28 +107,8 @@ func (m *mapper) mergeHandledKeys(
 	}
 
 	// The workers drop a key whose namespace is not in the stores.
-	maps.DeleteFunc(handled, func(k Key, _ keyHandling) bool { return !m.sources.hasNamespace(k) })
+	maps.DeleteFunc(handled, func(k Key, _ keyHandling) bool { return !m.sources.HasNamespace(k) })
 	return handled
-}
-
-// scheduleRetry has an object mapped again after its backoff. That retry leaves
-// the handled keys alone.
-func (m *mapper) scheduleRetry(o mappedObject, handled map[Key]keyHandling) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.failedMappings.AddRateLimited(o)
-	m.handledKeys[o] = handled
-}
-
-// updateRetry replaces the handled keys of an object that waits for a retry.
-func (m *mapper) updateRetry(o mappedObject, handled map[Key]keyHandling) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-
-	// If the last retry has ended meanwhile, nothing would remove the entry.
-	if _, isRetried := m.handledKeys[o]; isRetried {
-		m.handledKeys[o] = handled
-	}
 }
 
 // retryFailedMappings runs the retries until ctx ends or the controller stops.
@@ -142,7 +128,7 @@ func (m *mapper) retryFailedMappings(ctx context.Context) {
 // have missed and that have no object.
 func (m *mapper) retryMapping(o mappedObject) {
 	handled, _ := m.handledKeysOf(o)
-	isMissed := func(k Key) bool { return handled[k] == keyNotHandled && m.sources.object(k) == nil }
+	isMissed := func(k Key) bool { return handled[k] == keyNotHandled && m.sources.Object(k) == nil }
 
 	store := o.source.Informer.Store()
 	if object, exists := store.Get(o.key); exists {

@@ -129,8 +129,8 @@ func (set *sourceSet) withNamespace(k Key, f func()) bool {
 	return ok
 }
 
-// hasNamespace reports whether the stores have the namespace of a key now.
-func (set *sourceSet) hasNamespace(k Key) bool { return set.withNamespace(k, func() {}) }
+// HasNamespace reports whether the stores have the namespace of a key now.
+func (set *sourceSet) HasNamespace(k Key) bool { return set.withNamespace(k, func() {}) }
 
 // serialOf returns 0 while a part is not open, and a different number each time
 // that it opens. By comparing these numbers, scopeFollower notices even a

@@ -150,8 +150,8 @@ func (c *Controller) beginReconcile(attempt workqueue.Attempt[Key]) (*Reconcile,
 	r := &Reconcile{Key: k, ID: [2]any{c, k}}
 	r.Attempt = withPlainKey(attempt)
 
-	r.source = c.sources.primaryOf(k)
-	unpin, ok := c.sources.pinNamespace(r.source, k)
+	r.source = c.sourceSet.primaryOf(k)
+	unpin, ok := c.sourceSet.pinNamespace(r.source, k)
 	if !ok {
 		// The stores lack the namespace. Dropping the key loses nothing, because
 		// all keys of a namespace are queued when it arrives: see openParts.

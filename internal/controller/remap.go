@@ -67,7 +67,7 @@ func (m *mapper) handleDroppedObject(k Key) {
 // come back. With an open part, the key no longer counts as dropped.
 func (m *mapper) enqueueIfGone(k Key) {
 	m.sources.withNamespace(k, func() {
-		if m.scheduler.takeDropped(k) && m.sources.object(k) == nil {
+		if m.scheduler.takeDropped(k) && m.sources.Object(k) == nil {
 			m.scheduler.enqueueOrDrop(k, report.CauseWithoutObject(telemetry.ReasonScope), routine)
 		}
 	})
@@ -85,7 +85,7 @@ func (s *Source) isRemapped() bool { return s.Map != nil && !s.Primary && !s.Map
 func (m *mapper) remap(ctx context.Context, s *Source, p Part) {
 	// First map the objects outside of the part that refer to it. If one of them
 	// fails, its retry is enough, because only keys without an object are wanted.
-	lacksObject := func(k Key) bool { return p.Has(k) && m.sources.object(k) == nil }
+	lacksObject := func(k Key) bool { return p.Has(k) && m.sources.Object(k) == nil }
 	for _, objectKey := range s.references.to(p) {
 		if object, exists := s.Informer.Store().Get(objectKey); exists && ctx.Err() == nil {
 			m.remapObject(s, object, lacksObject)
@@ -99,7 +99,7 @@ func (m *mapper) remap(ctx context.Context, s *Source, p Part) {
 
 	// The mappings of the part's own objects may have failed while it was
 	// incomplete, so their keys in other parts are queued too.
-	isUnqueued := func(k Key) bool { return !p.Has(k) || m.sources.object(k) == nil }
+	isUnqueued := func(k Key) bool { return !p.Has(k) || m.sources.Object(k) == nil }
 	needsRound := false
 	for _, object := range s.Informer.Store().InPart(p.name) {
 		if ctx.Err() == nil {

@@ -34,7 +34,7 @@ func (s *scheduler) removeRunning(attempt workqueue.Attempt[Key]) (r *Reconcile,
 	k := attempt.Item
 	isComplete := attempt.Err == nil && attempt.Result.RequeueAfter <= 0
 	hasWorkLeft := !isComplete && attempt.Outcome != workqueue.Skipped
-	isUnfinishedAbsent = hasWorkLeft && s.sources.object(k) == nil
+	isUnfinishedAbsent = hasWorkLeft && s.sources.Object(k) == nil
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +65,8 @@ func (s *scheduler) parkAbsent(k Key) {
 	}
 }
 
-func (s *scheduler) isRunning(k Key) bool {
+// IsRunning reports whether a key is being reconciled.
+func (s *scheduler) IsRunning(k Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, isRunning := s.keys.Running(k)

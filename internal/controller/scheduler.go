@@ -55,14 +55,15 @@ func newScheduler(
 	}
 }
 
-// forget is Controller.Forget.
-func (s *scheduler) forget(k Key) {
+// Forget makes a key idle: it cancels a requested reconcile or retry, and drops
+// the key's failures and what it waits for. A running reconcile goes on.
+func (s *scheduler) Forget(k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.forgetLocked(k)
 }
 
-// forgetLocked is forget for a caller that holds mu.
+// forgetLocked is Forget for a caller that holds mu.
 func (s *scheduler) forgetLocked(k Key) {
 	if t := s.termOf(k); t != nil {
 		delete(t.deferred, k)
@@ -88,29 +89,31 @@ func (s *scheduler) forgetAll(matches func(Key) bool) {
 
 	for _, k := range keys {
 		if matches(k) {
-			s.forget(k)
+			s.Forget(k)
 		}
 	}
 	s.reporter.ForgetAll(matches)
 }
 
-// forgetIfOutside forgets a key unless the sources cover it.
-func (s *scheduler) forgetIfOutside(k Key) {
+// ForgetIfOutside calls Forget unless the controller covers the key. A primary
+// source without a Map has no event handler here, so its owner must call
+// ForgetIfOutside for each object that leaves the scope.
+func (s *scheduler) ForgetIfOutside(k Key) {
 	// Check and forget under one lock. Otherwise the part could enter the scope
 	// again in between, and its key would be queued and then wrongly forgotten.
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.sources.covers(k) {
+	if !s.sources.Covers(k) {
 		s.forgetLocked(k)
 	}
 }
 
-// markDroppedOrForget is like forgetIfOutside, but marks a key that is covered as
+// markDroppedOrForget is like ForgetIfOutside, but marks a key that is covered as
 // dropped: see mapper.handleDroppedObject.
 func (s *scheduler) markDroppedOrForget(k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sources.covers(k) {
+	if s.sources.Covers(k) {
 		s.keys.MarkDropped(k)
 	} else {
 		s.forgetLocked(k)

@@ -123,7 +123,7 @@ func (f *scopeFollower) openParts(ctx context.Context, opened []Part) {
 // in the queue until it is due, and beginReconcile then drops it.
 func (f *scopeFollower) forgetPart(p Part) {
 	for _, k := range f.scheduler.keysWithoutObject(p) {
-		f.scheduler.forgetIfOutside(k)
+		f.scheduler.ForgetIfOutside(k)
 	}
 	for _, l := range f.listeners {
 		l.PartLeft(p)

@@ -55,14 +55,17 @@ func (set *sourceSet) primaryOf(k Key) *Source {
 	return nil
 }
 
-// covers is Controller.Covers.
-func (set *sourceSet) covers(k Key) bool {
+// Covers reports whether a primary source watches the kind, the namespace and
+// the name of a key. It does not test selectors that depend on an object's
+// content. Other keys must not be queued, because their objects would seem to
+// be absent even if they exist.
+func (set *sourceSet) Covers(k Key) bool {
 	s := set.primaryOf(k)
 	return s != nil && s.Informer.InScope(k.Namespace)
 }
 
-// object returns the newest object of a key, or nil.
-func (set *sourceSet) object(k Key) *wire.Object {
+// Object returns the newest object of a key, or nil.
+func (set *sourceSet) Object(k Key) *wire.Object {
 	s := set.primaryOf(k)
 	if s == nil {
 		return nil
@@ -71,8 +74,8 @@ func (set *sourceSet) object(k Key) *wire.Object {
 	return object
 }
 
-// objectKeys returns the keys of all objects of the primary sources, sorted.
-func (set *sourceSet) objectKeys() []Key {
+// ObjectKeys returns the keys of all objects of the primary sources, sorted.
+func (set *sourceSet) ObjectKeys() []Key {
 	var keys []Key
 	for _, s := range set.primaries() {
 		for object := range s.Informer.Store().All() {

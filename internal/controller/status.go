@@ -31,7 +31,7 @@ func (c *Controller) Status() telemetry.Status {
 	keystatus.AddPool(&s, c.pool.Stats())
 	c.reporter.AddStatus(&s)
 
-	for _, source := range c.sources.distinct() {
+	for _, source := range c.sourceSet.distinct() {
 		// The status has room for one kind, so it shows the first primary one.
 		if source.Primary && s.Kind.GVK.Empty() {
 			s.Kind = source.Selection.Kind()

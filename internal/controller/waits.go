@@ -67,7 +67,7 @@ func (s *scheduler) withRepetition(ctx context.Context, r *Reconcile) context.Co
 	return informer.WithRepetition(ctx, func(missing []*informer.PendingWrite) bool {
 		// Keep waiting until the limit. Keep waiting too if the reconcile has
 		// ended, because a goroutine may have kept its context.
-		if time.Since(since) < informer.WaitLimit || !s.isRunning(r.Key) {
+		if time.Since(since) < informer.WaitLimit || !s.IsRunning(r.Key) {
 			return false
 		}
 

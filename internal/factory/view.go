@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"path"
-	"reflect"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -48,20 +47,10 @@ func (f *Factory) CheckView(ctx context.Context, kind kube.Kind, o listwatch.Opt
 		return nil
 	}
 	plan, err := view.New(o.View)
-	if err != nil {
+	if err != nil || !plan.NeedsSchema {
 		return err
 	}
 
-	if plan.NeedsSchema {
-		return f.checkViewFields(ctx, kind, o.View, plan)
-	}
-	return nil
-}
-
-// checkViewFields compares the fields of a view with the server's schema.
-func (f *Factory) checkViewFields(
-	ctx context.Context, kind kube.Kind, viewType reflect.Type, plan *view.Plan,
-) error {
 	document, reason := f.fetchSchemas(ctx, kind)
 	if reason == nil {
 		isChecked, err := plan.CheckSchema(document, metav1.GroupVersionKind(kind.GVK))
@@ -73,7 +62,7 @@ func (f *Factory) checkViewFields(
 
 	// The view may well be right, so a missing schema does not stop the program.
 	f.log.Warn("cannot check the fields of a view",
-		"view", viewType.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
+		"view", o.View.String(), "kind", kind.GVK.GroupKind().String(), "reason", reason,
 		"hint", "a misspelled field would stay empty; compare the JSON names with the CRD")
 	return nil
 }

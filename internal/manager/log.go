@@ -60,10 +60,10 @@ func (c *Cache) Logger() *slog.Logger {
 	}
 
 	named := c.logger.Load().named
-	if c.key == nil {
+	if c.reconcile == nil {
 		return named
 	}
-	return named.With("key", *c.key)
+	return named.With("key", c.reconcile.Key.Key)
 }
 
 // logReconcile logs a reconcile that has failed, with the stack if it has

@@ -66,33 +66,29 @@ func newestState(informers []*Source, name watch.Key) (newest state) {
 	return newest
 }
 
-// fetched is an object with its content, as the server has sent it.
-type fetched struct {
+// keptContent is an element of Kind.kept: an object with its content, as the server
+// has sent it. It stays in memory until it is outdated, or no read retains it any more.
+type keptContent struct {
 	object *wire.Object
+
 	// asked is the version that the informer had before the request. The server
 	// may have sent a later one.
 	asked wire.Version
+
+	// reads holds the reads that retain the object, and is not empty while the
+	// object is in Kind.kept. Kind.retainedBy has the other direction.
+	reads map[*read]bool
 }
 
 // isCurrentFor reports whether the content is known to be at least as new as
 // the object that an informer has stored. It is false if stored is nil, which
 // means that the object is gone. It only tests versions for equality, because
 // versions that are not numbers have no order.
-func (f fetched) isCurrentFor(stored *wire.Object) bool {
+func (c *keptContent) isCurrentFor(stored *wire.Object) bool {
 	if stored == nil {
 		return false
 	}
-	return stored.Version() == f.asked || stored.Version() == f.object.Version()
-}
-
-// keptContent is an element of Kind.kept: a fetched object that stays in memory
-// until it is outdated, or no read retains it any more.
-type keptContent struct {
-	fetched
-
-	// reads holds the reads that retain the object, and is not empty while the
-	// object is in Kind.kept. Kind.retainedBy has the other direction.
-	reads map[*read]bool
+	return stored.Version() == c.asked || stored.Version() == c.object.Version()
 }
 
 // Complete returns the whole objects with the given names, leaving out those
@@ -198,7 +194,7 @@ func (k *Kind) reuseKept(record Record, stored *wire.Object) *wire.Object {
 // keep adds fetched content to Kind.kept, and lets the record's read retain it.
 // It does nothing if the record's Run is not open, or the content is outdated
 // already.
-func (k *Kind) keep(record Record, content fetched) {
+func (k *Kind) keep(record Record, content *keptContent) {
 	name := content.object.Key()
 	k.tracker.mu.Lock()
 	defer k.tracker.mu.Unlock()
@@ -220,7 +216,7 @@ func (k *Kind) keep(record Record, content fetched) {
 	entry := k.kept[name]
 	if entry == nil || !entry.isCurrentFor(stored) {
 		k.drop(name)
-		entry = &keptContent{fetched: content, reads: map[*read]bool{}}
+		entry = content
 		k.kept[name] = entry
 	}
 	k.retain(record.read, entry)

@@ -177,7 +177,7 @@ func (k *Kind) fetchShared(
 
 	for _, wanted := range p.wanted {
 		if object := r.objects[wanted.Key()]; object != nil {
-			k.keep(record, fetched{object: object, asked: wanted.Version()})
+			k.keep(record, &keptContent{object: object, asked: wanted.Version(), reads: map[*read]bool{}})
 		}
 	}
 	return r.objects, nil

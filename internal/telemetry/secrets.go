@@ -85,66 +85,36 @@ func (s *Secrets) Hide(err error) error {
 
 	// The message is made later and without the lock, so it needs its own map.
 	read := maps.Clone(s.read)
-	message := func() fmt.Stringer { return newErrorMessage(err, read) }
+	message := func() fmt.Stringer { return hideIn(err, read) }
 	return &redact.Error{Cause: err, Message: sync.OnceValue(message)}
 }
 
-// errorMessage is the text of an error, with the Secrets to hide in it. It does
-// not refer to the error, which may be of any size. It is safe for concurrent use.
-type errorMessage struct {
-	searchOnce sync.Once
+// lazyText is a text that is made when it is read.
+type lazyText func() string
 
-	// raw and read are the input of the search, which drops them to free their
-	// memory. read is nil from the start if a search would cost too much.
-	raw  string
-	read map[*wire.Object]*kube.Kind
+func (text lazyText) String() string { return text() }
 
-	// shown is the result of withheldText, until a search succeeds.
-	shown string
-}
-
-// newErrorMessage reads the text of err, but does not search it yet. read is nil
-// if the Secrets are too large.
-func newErrorMessage(err error, read map[*wire.Object]*kube.Kind) *errorMessage {
+// hideIn reads the text of err, but searches it only when the result is first read.
+// read is nil if the Secrets are too large. The result does not refer to the error,
+// which may be of any size, and drops the input of the search afterwards.
+func hideIn(err error, read map[*wire.Object]*kube.Kind) lazyText {
 	raw := err.Error()
 	withheld := withheldText(err)
 	if read == nil || len(raw) > maxErrorBytes {
-		return &errorMessage{shown: withheld}
-	}
-	return &errorMessage{raw: raw, read: read, shown: withheld}
-}
-
-// String returns the text without the values of the Secrets. The first call
-// searches for them.
-func (m *errorMessage) String() string {
-	m.searchOnce.Do(m.search)
-	return m.shown
-}
-
-// search sets m.shown to the redacted text, if the values of the Secrets are known.
-func (m *errorMessage) search() {
-	if m.read == nil {
-		return
-	}
-	if secrets, ok := decodeSecrets(m.read); ok {
-		m.shown = redact.Text(m.raw, secrets...)
+		return func() string { return withheld }
 	}
 
-	m.raw = ""
-	m.read = nil
-}
-
-// decodeSecrets decodes Secrets for package redact. ok is false if one of them
-// cannot be decoded.
-func decodeSecrets(read map[*wire.Object]*kube.Kind) (secrets []map[string]any, ok bool) {
-	for raw, kind := range read {
-		var object unstructured.Unstructured
-		if codec.Decode(kind.GVK, raw, &object) != nil {
-			return nil, false
+	return sync.OnceValue(func() string {
+		var secrets []map[string]any
+		for secret, kind := range read {
+			var object unstructured.Unstructured
+			if codec.Decode(kind.GVK, secret, &object) != nil {
+				return withheld
+			}
+			secrets = append(secrets, object.Object)
 		}
-		secrets = append(secrets, object.Object)
-	}
-	return secrets, true
+		return redact.Text(raw, secrets...)
+	})
 }
 
 // withheldText returns the replacement for the text of err. It reveals only

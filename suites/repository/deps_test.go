@@ -53,7 +53,7 @@ var layers = [][]string{
 	// The controller.
 	{"internal/election", "internal/controller/keystate", "internal/controller/report"},
 	{"replicas", "internal/controller"},
-	{"internal/controller/authorship", "internal/controller/finalizer", "internal/controller/tracking"},
+	{"internal/controller/authorship", "internal/controller/finalizer"},
 	{"internal/controller/cached", "internal/apply"},
 	{"internal/manager"},
 	{"."},
