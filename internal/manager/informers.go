@@ -15,7 +15,7 @@ import (
 // indexes. Watches that select the same objects get the same informer.
 func (c *Controller) startInformers(watched *watchedKind) error {
 	for i, w := range watched.watches {
-		shared := c.cache.acquire(c.factory, watched.kind, w.sourceOptions(), c.ruleFor(w))
+		shared := c.cache.acquire(c.factory, watched.kind, w.sourceOptions(&c.manager.options), c.ruleFor(w))
 		watched.watches[i].informer = shared
 		if slices.Contains(watched.informers, shared) {
 			continue

@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/watch"
@@ -22,29 +19,6 @@ import (
 // A program may fall back on purpose, for example to a live read in a namespace that
 // it may not watch, and its deletions must not hang for ever.
 const maxIgnoredRefusal = 5 * time.Minute
-
-// ignoredRefusals is what a controller remembers of them. The zero value is ready.
-type ignoredRefusals struct {
-	log rate.Sometimes
-
-	mu sync.Mutex
-	// expired is closed at deadline. The keys that one fault holds up share it.
-	expired  chan struct{}
-	deadline time.Time
-}
-
-// after returns a channel that is closed at a deadline.
-func (r *ignoredRefusals) after(deadline time.Time) <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !deadline.Equal(r.deadline) {
-		expired := make(chan struct{})
-		time.AfterFunc(time.Until(deadline), func() { close(expired) })
-		r.expired = expired
-		r.deadline = deadline
-	}
-	return r.expired
-}
 
 // noteRead must be called with the error of each read. If the cache cannot answer
 // yet, the work is repeated once it can.
@@ -75,7 +49,7 @@ func (c *Cache) checkIgnoredRefusal(key watch.Key) error {
 		// The cache may never answer, so a reconcile also runs again at the deadline.
 		// A mapping is retried with a backoff anyway.
 		if c.reconcile != nil {
-			c.reconcile.NoteRead(&watch.NotYetError{Done: c.ignored.after(deadline)})
+			c.requeue(c.reconcile.Key, time.Until(deadline))
 		}
 		return fmt.Errorf("hark: the error of a read was ignored: %w", refusal)
 	}
@@ -88,7 +62,7 @@ func (c *Cache) checkIgnoredRefusal(key watch.Key) error {
 	if c.reconcile != nil {
 		warn()
 	} else {
-		c.ignored.log.Do(warn) // a mapping runs for each event
+		c.ignoredRefusalLog.Do(warn) // a mapping runs for each event
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (c *Controller) setKindStatus(watched *watchedKind, reason error) {
 	if at == len(c.pendingInformers) {
 		// This is the first call for the kind. Its first Watch stands for all,
 		// and the server has not described the kind yet, so it is guessed.
-		options := watched.watches[0].sourceOptions()
+		options := watched.watches[0].sourceOptions(&c.manager.options)
 		if names := c.ruleFor(watched.watches[0]).Names.List(); len(names) == 1 {
 			options.Namespace = names[0]
 		}

@@ -207,13 +207,7 @@ func (k *Kind) Readers(e informer.Event) ([]resourcekey.Key, error) {
 }
 
 // Getters is like Readers, but ignores lists, and so needs only the object's name.
-func (k *Kind) Getters(name watch.Key) []resourcekey.Key {
-	gets := k.getsOf(name)
-	if len(gets) == 0 {
-		return nil
-	}
-	return k.tracker.keysOf(gets)
-}
+func (k *Kind) Getters(name watch.Key) []resourcekey.Key { return k.tracker.keysOf(k.getsOf(name)) }
 
 // getsOf returns the read that gets an object, if a key has made it.
 func (k *Kind) getsOf(name watch.Key) []*read {

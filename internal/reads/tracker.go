@@ -30,10 +30,9 @@
 package reads
 
 import (
+	"math/rand/v2"
 	"slices"
-	"strconv"
 	"sync"
-	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/support/resourcekey"
 	"github.com/gocampus/hark/watch"
@@ -41,8 +40,7 @@ import (
 
 // Tracker holds the reads of one controller. It is safe for concurrent use.
 type Tracker struct {
-	covers    func(resourcekey.Key) bool // see New
-	kindCount atomic.Int64               // the number of calls of AddKind
+	covers func(resourcekey.Key) bool // see New
 
 	// mu guards the fields below, each reader, dependency and read that they lead
 	// to, and the changing fields of each Kind.
@@ -170,7 +168,7 @@ func (t *Tracker) AddKind(o KindOptions) *Kind {
 	return &Kind{
 		tracker:    t,
 		options:    o,
-		id:         hash(0).with(strconv.FormatInt(t.kindCount.Add(1), 10)),
+		id:         hash(rand.Uint64()),
 		listIndex:  map[hash][]*indexEntry{},
 		indexUsers: map[*Index]int{},
 		kept:       map[watch.Key]*keptContent{},

@@ -58,8 +58,8 @@ func (c *Changes) add(names ...string) {
 // Listeners broadcasts changed names to the registered Changes. The zero value
 // is ready to use, and safe for concurrent use.
 type Listeners struct {
-	mu     sync.Mutex
-	counts map[*Changes]int // how often each is registered
+	mu  sync.Mutex
+	all []*Changes // each as often as it is registered
 }
 
 // Add registers changes until remove is called, which must happen only once. If
@@ -69,18 +69,13 @@ func (l *Listeners) Add(changes *Changes) (remove func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.counts == nil {
-		l.counts = map[*Changes]int{}
-	}
-	l.counts[changes]++
-
+	l.all = append(l.all, changes)
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.counts[changes]--
-		if l.counts[changes] == 0 {
-			delete(l.counts, changes)
-		}
+
+		at := slices.Index(l.all, changes)
+		l.all = slices.Delete(l.all, at, at+1)
 	}
 }
 
@@ -90,7 +85,7 @@ func (l *Listeners) Add(changes *Changes) (remove func()) {
 func (l *Listeners) Announce(names ...string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for changes := range l.counts {
+	for _, changes := range l.all {
 		changes.add(names...)
 	}
 }

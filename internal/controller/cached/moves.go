@@ -16,9 +16,8 @@ import (
 //
 // The event of such a removal looks like a deletion. So each removal becomes an
 // informer.PendingWrite of the other informers, whose readers then ask the server.
-// A nil *Moves stands for informers between which no object can move.
 type Moves struct {
-	handlers []*informer.Handler
+	handlers []*informer.Handler // none if no object can move
 	// removals counts the removals that have become pending writes.
 	removals atomic.Uint64
 }
@@ -42,10 +41,6 @@ func FollowMoves(name string, informers []*factory.Shared) (*Moves, error) {
 			return nil, err
 		}
 		m.handlers = append(m.handlers, handler)
-	}
-
-	if len(m.handlers) == 0 {
-		return nil, nil
 	}
 	return m, nil
 }
@@ -83,17 +78,12 @@ func (m *Moves) handle(from *factory.Shared, targets []*factory.Shared, e inform
 }
 
 // count returns a value for hasAnySince. Call it before a read begins.
-func (m *Moves) count() uint64 {
-	if m == nil {
-		return 0
-	}
-	return m.removals.Load()
-}
+func (m *Moves) count() uint64 { return m.removals.Load() }
 
 // hasAnySince reports whether a read that has just looked at the stores may have
 // met a removal for which it has not waited. A second read will wait for it.
 func (m *Moves) hasAnySince(ctx context.Context, r Reader, count uint64) bool {
-	if m == nil || r.Read.AsIs {
+	if len(m.handlers) == 0 || r.Read.AsIs {
 		return false
 	}
 
@@ -110,9 +100,6 @@ func (m *Moves) hasAnySince(ctx context.Context, r Reader, count uint64) bool {
 
 // Close removes the event handlers.
 func (m *Moves) Close() {
-	if m == nil {
-		return
-	}
 	for _, handler := range m.handlers {
 		handler.Close()
 		<-handler.Done()
