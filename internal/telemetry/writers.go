@@ -1,13 +1,12 @@
 package telemetry
 
 import (
-	"bytes"
+	"encoding/json"
 	"math"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/encoding/codec"
@@ -147,7 +146,7 @@ func ownersOf(entries []metav1.ManagedFieldsEntry) *diff.Owners {
 // between two versions. It stops at the second one, and compares at most budget
 // bytes of field sets.
 func writersBetween(before, after []metav1.ManagedFieldsEntry, budget int) (managers []string) {
-	byWriter := make(map[[4]string]metav1.ManagedFieldsEntry, len(before))
+	byWriter := make(map[writer]metav1.ManagedFieldsEntry, len(before))
 	for _, e := range before {
 		byWriter[writerOf(e)] = e
 	}
@@ -177,9 +176,16 @@ func writersBetween(before, after []metav1.ManagedFieldsEntry, budget int) (mana
 	return managers
 }
 
-// writerOf returns the fields that identify an entry of managedFields.
-func writerOf(e metav1.ManagedFieldsEntry) [4]string {
-	return [4]string{e.Manager, string(e.Operation), e.Subresource, e.APIVersion}
+// writer identifies an entry of managedFields.
+type writer struct{ manager, operation, subresource, apiVersion string }
+
+func writerOf(e metav1.ManagedFieldsEntry) writer {
+	return writer{
+		manager:     e.Manager,
+		operation:   string(e.Operation),
+		subresource: e.Subresource,
+		apiVersion:  e.APIVersion,
+	}
 }
 
 // managedFields returns the managedFields of o, or none if o is nil or cannot
@@ -218,15 +224,45 @@ func hasGainedField(before, after *metav1.FieldsV1) bool {
 	}
 
 	// The bytes may be CBOR, which MarshalJSON converts. If it fails, so does
-	// FromJSON.
+	// Unmarshal.
 	beforeJSON, _ := before.MarshalJSON()
 	afterJSON, _ := after.MarshalJSON()
 
-	var older, newer fieldpath.Set
-	if older.FromJSON(bytes.NewReader(beforeJSON)) != nil || newer.FromJSON(bytes.NewReader(afterJSON)) != nil {
+	var older, newer fieldSet
+	if json.Unmarshal(beforeJSON, &older) != nil || json.Unmarshal(afterJSON, &newer) != nil {
 		return false
 	}
-	return !newer.Difference(&older).Empty()
+	return !older.contains(newer)
+}
+
+// fieldSet is a decoded metav1.FieldsV1: a tree of the fields that a manager
+// owns. Its keys name fields and elements of lists, and "." stands for the
+// enclosing field itself. For example, the owner of this set owns the map of
+// labels, and the label app in it:
+//
+//	{"f:labels": {".": {}, "f:app": {}}}
+type fieldSet map[string]fieldSet
+
+// contains reports whether s has all members of other.
+func (s fieldSet) contains(other fieldSet) bool {
+	if other.hasItself() && !s.hasItself() {
+		return false
+	}
+	for name, below := range other {
+		own, found := s[name]
+		if name != "." && (!found || !own.contains(below)) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasItself reports whether the field that encloses s is in the set, and not
+// only fields below it. If nothing below it is in the set, that is written as
+// {} without a ".".
+func (s fieldSet) hasItself() bool {
+	_, found := s["."]
+	return found || len(s) == 0
 }
 
 // ChangedFields returns the paths of the fields that an update has changed,
