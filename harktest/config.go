@@ -23,9 +23,7 @@ func (s *Server) Config() *rest.Config {
 		QPS:         noRateLimit,
 		Proxy:       http.ProxyURL(nil),
 	}
-	if s.tls != nil {
-		c.CAData = s.tls.authority
-	}
+	c.CAData = s.authority
 	if s.options.InMemory {
 		c.Dial = s.dialInMemory
 	}
@@ -50,10 +48,7 @@ func (s *Server) dialInMemory(ctx context.Context, _, _ string) (net.Conn, error
 func (s *Server) Kubeconfig() []byte {
 	const name = "harktest"
 	c := clientcmdapi.NewConfig()
-	c.Clusters[name] = &clientcmdapi.Cluster{Server: s.URL()}
-	if s.tls != nil {
-		c.Clusters[name].CertificateAuthorityData = s.tls.authority
-	}
+	c.Clusters[name] = &clientcmdapi.Cluster{Server: s.URL(), CertificateAuthorityData: s.authority}
 
 	// Without a token, kubectl would ask for a password.
 	c.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: cmp.Or(s.options.Token, name)}

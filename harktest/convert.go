@@ -22,11 +22,7 @@ import (
 // to the API version of k. It fails if obj has a Go type that cannot hold the
 // kind.
 func copyInto(obj Object, k *kind.Kind, version *object.Version) error {
-	stored, err := version.ObjectAs(k)
-	if err != nil {
-		return err
-	}
-	stored = stored.DeepCopyObject()
+	stored := version.ConvertTo(k).Copy()
 
 	if u, ok := obj.(*unstructured.Unstructured); ok {
 		return setUnstructured(u, k, stored)

@@ -42,7 +42,7 @@ func (l *pipeListener) Close() error {
 }
 
 // Addr implements net.Listener.
-func (l *pipeListener) Addr() net.Addr { return pipeAddr{} }
+func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Net: "pipe", Name: pipeHost} }
 
 // dial returns the client's end of a new connection, once the listener accepts
 // it. A closed listener refuses the connection, as a closed port does.
@@ -57,9 +57,3 @@ func (l *pipeListener) dial(ctx context.Context) (net.Conn, error) {
 		return nil, context.Cause(ctx)
 	}
 }
-
-// pipeAddr is the net.Addr of every pipeListener.
-type pipeAddr struct{}
-
-func (pipeAddr) Network() string { return "pipe" }
-func (pipeAddr) String() string  { return pipeHost }

@@ -12,6 +12,7 @@ import (
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/harktest/internal/httpapi"
+	"github.com/gocampus/hark/harktest/internal/object"
 )
 
 // A sentRequest describes a read or write of the controller under Check. The
@@ -148,14 +149,11 @@ func bodyOf(request *http.Request) []byte {
 	return data
 }
 
-// protobufMagic begins every protobuf body of the Kubernetes API.
-const protobufMagic = "k8s\x00"
-
 // decodeBody decodes a body in JSON or protobuf. It ignores errors, because the
 // server rejects a malformed body anyway.
 func decodeBody(request *http.Request, into interface{ Unmarshal([]byte) error }) {
 	body := bodyOf(request)
-	message, isProtobuf := bytes.CutPrefix(body, []byte(protobufMagic))
+	message, isProtobuf := bytes.CutPrefix(body, []byte(object.ProtobufMagic))
 	if !isProtobuf {
 		_ = json.Unmarshal(body, into)
 		return

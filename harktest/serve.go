@@ -37,9 +37,6 @@ func (s *Server) newHTTPServer() *http.Server {
 	if s.options.InMemory {
 		server.Handler = closingAfterWatches(server.Handler)
 	}
-	if s.tls != nil {
-		server.TLSConfig = s.tls.serverConfig()
-	}
 	return server
 }
 
@@ -110,7 +107,7 @@ func (s *Server) listenAndServe(addr string) error {
 		defer close(acceptDone)
 		// Serve ends with Close or GoDown, and a loopback listener has no other
 		// errors.
-		if s.tls != nil {
+		if s.options.TLS {
 			// No files are named, because TLSConfig has the certificate.
 			_ = s.http.ServeTLS(listener, "", "")
 		} else {

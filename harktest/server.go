@@ -36,7 +36,7 @@ type Server struct {
 	// These are set before the server listens.
 	kinds     *kind.Registry
 	faults    *fault.Set
-	tls       *certificate       // nil for plain HTTP
+	authority []byte             // the certificate that clients must trust, in PEM; nil for plain HTTP
 	documents *documentCache     // nil outside of Check
 	endStory  context.CancelFunc // stops the simulation of Options.Story
 
@@ -119,14 +119,13 @@ func (s *Server) initHTTP() error {
 		Record:                s.requests.recordRequest,
 	})
 
+	s.http = s.newHTTPServer()
 	if o.TLS {
-		cert, err := newCertificate()
-		if err != nil {
+		var err error
+		if s.http.TLSConfig, s.authority, err = newTLSConfig(); err != nil {
 			return fmt.Errorf("certificate: %w", err)
 		}
-		s.tls = cert
 	}
-	s.http = s.newHTTPServer()
 	return nil
 }
 
@@ -222,7 +221,7 @@ func (s *Server) Close() {
 func (s *Server) URL() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tls != nil {
+	if s.options.TLS {
 		return "https://" + s.addr
 	}
 	return "http://" + s.addr

@@ -13,23 +13,18 @@ import (
 	"time"
 )
 
-// certificate is the certificate of a server with Options.TLS. It is
-// self-signed, so it is also the certificate authority that clients must trust.
-type certificate struct {
-	authority []byte          // what clients trust, in PEM
-	pair      tls.Certificate // what the server presents, with its private key
-}
-
 // validity is how long a certificate is valid both before and after its
 // creation. It allows for clock differences and long tests.
 const validity = 24 * time.Hour
 
-// newCertificate returns a new certificate for the loopback addresses and for
-// the host name of an in-memory server.
-func newCertificate() (*certificate, error) {
+// newTLSConfig returns the configuration of a server with Options.TLS, which
+// prefers HTTP/2. It has a new certificate for the loopback addresses and for
+// the host name of an in-memory server. That is self-signed, so it is also the
+// certificate authority that clients must trust, and is returned in PEM.
+func newTLSConfig() (config *tls.Config, authority []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 
 	now := time.Now()
@@ -48,23 +43,12 @@ func newCertificate() (*certificate, error) {
 
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return &certificate{
-		authority: encodeCertificate(der),
-		pair:      tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private},
-	}, nil
-}
-
-// serverConfig returns a configuration that presents c, and prefers HTTP/2.
-func (c *certificate) serverConfig() *tls.Config {
-	return &tls.Config{
-		Certificates: []tls.Certificate{c.pair},
+	config = &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}},
 		MinVersion:   tls.VersionTLS12,
 		NextProtos:   []string{"h2", "http/1.1"},
 	}
-}
-
-func encodeCertificate(der []byte) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	return config, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
 }

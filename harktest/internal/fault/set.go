@@ -10,28 +10,17 @@ import (
 // that each has affected. The zero Set is empty and ready to use. It is safe
 // for concurrent use.
 type Set struct {
-	mu      sync.Mutex    // guards the fields below, and the counts in the rules
-	rules   []*activeRule // oldest first
-	applied int           // see AppliedCount
+	mu      sync.Mutex // guards the fields below, and the counts in the rules
+	rules   []*Effect  // oldest first
+	applied int        // see AppliedCount
 }
 
-// activeRule is a rule in force.
-type activeRule struct {
-	Rule
-
-	// skipsLeft is the number of matching requests that still succeed first. It
-	// counts down from Skip.
-	skipsLeft int
-	// timesLeft is the number of requests that still fail after those. It counts
-	// down from Times, and is unused if Times is 0, which means no limit.
-	timesLeft int
-	lifted    chan struct{} // closed once the rule is removed from its Set
-}
-
-// Effect is a rule that applies to a request.
+// Effect is a rule in force. Apply returns copies of those that affect a request.
 type Effect struct {
 	Rule
-	lifted <-chan struct{}
+
+	matched int           // the number of requests that the rule has matched
+	lifted  chan struct{} // closed once the rule is removed from its Set
 }
 
 // Lifted returns a channel that is closed when the rule is lifted. It stays
@@ -40,12 +29,7 @@ func (e *Effect) Lifted() <-chan struct{} { return e.lifted }
 
 // Inject activates a rule. lift ends it; further calls have no effect.
 func (s *Set) Inject(r Rule) (lift func()) {
-	rule := &activeRule{
-		Rule:      r,
-		skipsLeft: r.Skip,
-		timesLeft: r.Times,
-		lifted:    make(chan struct{}),
-	}
+	rule := &Effect{Rule: r, lifted: make(chan struct{})}
 
 	s.mu.Lock()
 	s.rules = append(s.rules, rule)
@@ -53,7 +37,7 @@ func (s *Set) Inject(r Rule) (lift func()) {
 
 	return sync.OnceFunc(func() {
 		s.mu.Lock()
-		s.rules = slices.DeleteFunc(s.rules, func(other *activeRule) bool { return other == rule })
+		s.rules = slices.DeleteFunc(s.rules, func(other *Effect) bool { return other == rule })
 		s.mu.Unlock()
 		close(rule.lifted)
 	})
@@ -67,19 +51,15 @@ func (s *Set) Apply(req Request) []Effect {
 
 	var effects []Effect
 	for _, rule := range s.rules {
-		isUsedUp := rule.Times > 0 && rule.timesLeft == 0
-		if !rule.matches(req) || isUsedUp {
-			continue
-		}
-		if rule.skipsLeft > 0 {
-			rule.skipsLeft--
+		if !rule.matches(req) {
 			continue
 		}
 
-		if rule.Times > 0 {
-			rule.timesLeft--
+		rule.matched++
+		afterSkipped := rule.matched - max(rule.Skip, 0)
+		if afterSkipped > 0 && (rule.Times <= 0 || afterSkipped <= rule.Times) {
+			effects = append(effects, *rule)
 		}
-		effects = append(effects, Effect{Rule: rule.Rule, lifted: rule.lifted})
 	}
 
 	s.applied += len(effects)

@@ -109,7 +109,7 @@ func adviseJSON(err error, gvk schema.GroupVersionKind) error {
 func readAs[T runtime.Object](
 	h *Handler, w http.ResponseWriter, r *http.Request, gvk schema.GroupVersionKind,
 ) (typed T, err error) {
-	obj, err := h.decodeBody(w, r, gvk, supportedMediaTypes(nil /* any kind */))
+	obj, err := h.decodeBody(w, r, gvk, object.AcceptedMediaTypes(nil /* any kind */))
 	if err != nil {
 		return typed, err
 	}

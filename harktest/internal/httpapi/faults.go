@@ -78,10 +78,6 @@ func (h *Handler) serveWithFaults(w http.ResponseWriter, r *http.Request, info R
 // request against the Skip and Times of each matching fault, so it must be
 // called only once for a request.
 func (h *Handler) takeFaults(info RequestInfo) []appliedFault {
-	if h.options.Faults == nil {
-		return nil
-	}
-
 	matched := h.options.Faults.Apply(info.faultRequest())
 	faults := make([]appliedFault, len(matched))
 	for i, effect := range matched {

@@ -36,7 +36,7 @@ type Options struct {
 	// Version is the response to /version.
 	Version version.Info
 
-	// Faults holds the faults that tests have injected. It may be nil.
+	// Faults holds the faults that tests have injected. It must not be nil.
 	Faults *fault.Set
 	// Record, if set, is called when a request arrives, and returns a function
 	// that follows the progress of that request. The function is called with

@@ -55,16 +55,6 @@ func (f responseFormat) watchContentType() string {
 	return f.encoding
 }
 
-// supportedMediaTypes returns the encodings of a kind, or all encodings if k is
-// nil.
-func supportedMediaTypes(k *kind.Kind) []string {
-	types := []string{object.MediaJSON, object.MediaYAML}
-	if k != nil && !k.HasProtobuf() {
-		return types
-	}
-	return append(types, object.MediaProtobuf)
-}
-
 // acceptClause is one media range of an Accept header.
 type acceptClause struct {
 	mediaType string
@@ -139,7 +129,7 @@ func negotiate(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	}
 
 	clauses := parseAccept(header)
-	types := supportedMediaTypes(k)
+	types := object.AcceptedMediaTypes(k)
 	if k != nil && !k.IsUnstructured() {
 		if err := checkMediaTypes(clauses, types); err != nil {
 			return format, err
@@ -162,7 +152,7 @@ func negotiate(r *http.Request, k *kind.Kind) (responseFormat, error) {
 			return format, nil
 		}
 	}
-	return format, notAcceptableError(supportedMediaTypes(nil /* any kind */))
+	return format, notAcceptableError(object.AcceptedMediaTypes(nil /* any kind */))
 }
 
 // checkMediaTypes returns an error if no clause accepts one of types. For
@@ -207,7 +197,7 @@ func negotiateWatch(r *http.Request, k *kind.Kind) (responseFormat, error) {
 	}
 
 	if err == nil && format.encoding == object.MediaYAML {
-		types := slices.DeleteFunc(supportedMediaTypes(k), func(t string) bool {
+		types := slices.DeleteFunc(object.AcceptedMediaTypes(k), func(t string) bool {
 			return t == object.MediaYAML
 		})
 		for i := range types {

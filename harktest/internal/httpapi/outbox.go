@@ -13,8 +13,8 @@ import (
 // passes it on in the same order once the delay is over. Without a delay, each
 // call of sendDue empties the outbox.
 type outbox struct {
-	// faults holds all faults that tests have injected into the server, and may
-	// be nil. The delay is the longest EventDelay of those that match request.
+	// faults holds all faults that tests have injected into the server. The
+	// delay is the longest EventDelay of those that match request.
 	faults *fault.Set
 	// request describes the watch, for matching it against the faults.
 	request fault.Request
@@ -57,10 +57,7 @@ func (o *outbox) add(events []service.Event, bookmark uint64) {
 func (o *outbox) sendDue(w *watchWriter) (due <-chan time.Time, lifted <-chan struct{}, ok bool) {
 	// The delay is looked up each time, so that lifting a fault also releases the
 	// events that are already waiting.
-	var delay time.Duration
-	if o.faults != nil {
-		delay, lifted = o.faults.EventDelay(o.request)
-	}
+	delay, lifted := o.faults.EventDelay(o.request)
 	delay = max(delay, o.minDelay)
 
 	for len(o.batches) > 0 {

@@ -4,15 +4,12 @@ import (
 	"net/http"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metainternal "k8s.io/apimachinery/pkg/apis/meta/internalversion"
 	internalscheme "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
@@ -67,7 +64,7 @@ func validateWriteOptions(r *http.Request) error {
 	switch r.Method {
 	case http.MethodPost:
 		o := metav1.CreateOptions{DryRun: dryRun, FieldValidation: validation, FieldManager: manager}
-		return invalidOptionsError("CreateOptions", metavalidation.ValidateCreateOptions(&o))
+		return service.InvalidOptionsError("CreateOptions", metavalidation.ValidateCreateOptions(&o))
 	case http.MethodPatch:
 		o := metav1.PatchOptions{DryRun: dryRun, FieldValidation: validation, FieldManager: manager}
 		if query.Has("force") {
@@ -77,10 +74,10 @@ func validateWriteOptions(r *http.Request) error {
 		}
 		patchType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 		errs := metavalidation.ValidatePatchOptions(&o, types.PatchType(patchType))
-		return invalidOptionsError("PatchOptions", errs)
+		return service.InvalidOptionsError("PatchOptions", errs)
 	default:
 		o := metav1.UpdateOptions{DryRun: dryRun, FieldValidation: validation, FieldManager: manager}
-		return invalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
+		return service.InvalidOptionsError("UpdateOptions", metavalidation.ValidateUpdateOptions(&o))
 	}
 }
 
@@ -115,13 +112,13 @@ func (h *Handler) readDeleteOptions(r *http.Request) (metav1.DeleteOptions, erro
 	if err != nil {
 		return o, err
 	}
-	return o, invalidOptionsError("DeleteOptions", metavalidation.ValidateDeleteOptions(&o))
+	return o, service.InvalidOptionsError("DeleteOptions", metavalidation.ValidateDeleteOptions(&o))
 }
 
 // decodeDeleteBody decodes the DeleteOptions in the body of a request. They may
 // be in any encoding, whichever kind is being deleted.
 func (h *Handler) decodeDeleteBody(r *http.Request, body []byte) (metav1.DeleteOptions, error) {
-	mediaType, err := requestMediaType(r, supportedMediaTypes(nil /* any kind */))
+	mediaType, err := requestMediaType(r, object.AcceptedMediaTypes(nil /* any kind */))
 	if err != nil {
 		return metav1.DeleteOptions{}, err
 	}
@@ -131,15 +128,4 @@ func (h *Handler) decodeDeleteBody(r *http.Request, body []byte) (metav1.DeleteO
 		return metav1.DeleteOptions{}, service.BadRequest("%v", err)
 	}
 	return *options, nil
-}
-
-// invalidOptionsError returns the API's error for invalid options, or nil if
-// errs is empty. optionsKind is the kind of the options, such as
-// "PatchOptions".
-func invalidOptionsError(optionsKind string, errs field.ErrorList) error {
-	if len(errs) == 0 {
-		return nil
-	}
-	groupKind := schema.GroupKind{Group: metav1.GroupName, Kind: optionsKind}
-	return apierrors.NewInvalid(groupKind, "" /* name */, errs)
 }

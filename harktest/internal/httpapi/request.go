@@ -38,13 +38,10 @@ func (i RequestInfo) GVR() schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: i.Group, Version: i.Version, Resource: i.Resource}
 }
 
-// InfoOf returns the description of a request.
-func InfoOf(r *http.Request) RequestInfo { return parseRequestInfo(r, r.URL.Query()) }
-
-// parseRequestInfo parses the paths /api/VERSION/… and /apis/GROUP/VERSION/…,
-// which name a resource. For any other path, including those of discovery, it
-// sets only the verb.
-func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
+// InfoOf returns the description of a request. It parses the paths
+// /api/VERSION/… and /apis/GROUP/VERSION/…, which name a resource. For any other
+// path, including those of discovery, it sets only the verb.
+func InfoOf(r *http.Request) RequestInfo {
 	info := RequestInfo{Verb: strings.ToLower(r.Method)}
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	switch {
@@ -68,7 +65,7 @@ func parseRequestInfo(r *http.Request, query url.Values) RequestInfo {
 	info.setFromPath(parts)
 
 	// The watch parameter is ignored in a request for a single object.
-	hasWatchParameter := info.Name == "" && isTrue(query, "watch")
+	hasWatchParameter := info.Name == "" && isTrue(r.URL.Query(), "watch")
 	isWatch := hasWatchPath || hasWatchParameter
 	info.Verb = verbOf(r.Method, info.Name, isWatch)
 	return info

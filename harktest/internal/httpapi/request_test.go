@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestParseRequestInfo_parsesPaths(t *testing.T) {
+func TestInfoOf_parsesPaths(t *testing.T) {
 	for _, tc := range []struct {
 		method, target string
 		want           RequestInfo
@@ -57,7 +57,7 @@ func TestParseRequestInfo_parsesPaths(t *testing.T) {
 		{"OPTIONS", "/api/v1/pods", RequestInfo{Verb: "options", Version: "v1", Resource: "pods"}},
 	} {
 		r := httptest.NewRequest(tc.method, tc.target, nil)
-		if d := cmp.Diff(tc.want, parseRequestInfo(r, r.URL.Query())); d != "" {
+		if d := cmp.Diff(tc.want, InfoOf(r)); d != "" {
 			t.Errorf("%s %s (-want +got):\n%s", tc.method, tc.target, d)
 		}
 	}
@@ -75,13 +75,12 @@ func TestParseAccept_ordersByQuality(t *testing.T) {
 	}
 }
 
-func FuzzParseRequestInfo(f *testing.F) {
+func FuzzInfoOf(f *testing.F) {
 	f.Add("GET", "/api/v1/namespaces/a/pods/b/status", "watch=1")
 	f.Add("DELETE", "/apis///", "watch")
 	f.Add("GET", "/api/v1//a/status", "")
 	f.Fuzz(func(t *testing.T, method, path, query string) {
-		values, _ := url.ParseQuery(query)
-		info := parseRequestInfo(&http.Request{Method: method, URL: &url.URL{Path: path}}, values)
+		info := InfoOf(&http.Request{Method: method, URL: &url.URL{Path: path, RawQuery: query}})
 		if info.Subresource != "" && info.Resource == "" {
 			t.Errorf("%s %s: a subresource without a resource: %+v", method, path, info)
 		}

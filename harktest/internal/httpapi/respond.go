@@ -102,8 +102,7 @@ func encodeNegotiated(
 ) ([]byte, error) {
 	switch format.representation {
 	case asTable:
-		input := &tableInput{objects: []*object.Version{v}, omitColumns: format.omitColumns}
-		return encodeTable(r, k, input)
+		return encodeTable(r, k, format, metav1.ListMeta{}, v)
 	case asMetadata:
 		return encodeObject(partialKind, object.PartialMetadata(v.Meta()), format.encoding)
 	}
@@ -186,8 +185,8 @@ func convertBody(body []byte, format responseFormat) []byte {
 // writeError sends an error as a Status.
 func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	status := statusOf(err)
-	if seconds := retryAfter(status); seconds > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(int(seconds)))
+	if d := status.Details; d != nil && d.RetryAfterSeconds > 0 {
+		w.Header().Set("Retry-After", strconv.Itoa(int(d.RetryAfterSeconds)))
 	}
 	_ = h.writeObject(w, r, int(status.Code), statusKind, status) // a Status always encodes
 }
@@ -213,14 +212,6 @@ func statusOf(err error) *metav1.Status {
 		Code:    http.StatusInternalServerError,
 		Message: err.Error(),
 	}
-}
-
-// retryAfter returns the seconds that a Status tells the client to wait, or 0.
-func retryAfter(status *metav1.Status) int32 {
-	if status.Details == nil {
-		return 0
-	}
-	return status.Details.RetryAfterSeconds
 }
 
 // newWarningFunc returns a function that adds a Warning header to the response,

@@ -17,27 +17,16 @@ import (
 // for. Package table computes the columns and the cells, and this file
 // assembles the response from them.
 
-// tableInput is what encodeTable turns into a table: a list, a single object,
-// or the object of one watch event.
-type tableInput struct {
-	objects []*object.Version // one for each row
-	meta    metav1.ListMeta   // empty unless the table shows a list
-
-	// omitColumns leaves out the column definitions, which a watch sends only with
-	// its first event.
-	omitColumns bool
-}
-
 // writeTable writes a list as a table.
 func writeTable(
 	w http.ResponseWriter, r *http.Request, k *kind.Kind, list *service.List, format responseFormat,
 ) error {
-	input := &tableInput{meta: listMeta(list)}
+	var objects []*object.Version
 	for _, record := range list.Records {
-		input.objects = append(input.objects, record.Value)
+		objects = append(objects, record.Value)
 	}
 
-	body, err := encodeTable(r, k, input)
+	body, err := encodeTable(r, k, format, listMeta(list), objects...)
 	if err != nil {
 		return err
 	}
@@ -45,24 +34,27 @@ func writeTable(
 	return nil
 }
 
-// encodeTable returns a metav1.Table in JSON.
-func encodeTable(r *http.Request, k *kind.Kind, input *tableInput) ([]byte, error) {
+// encodeTable returns a metav1.Table in JSON, with one row for each object. meta
+// is empty unless the table shows a list.
+func encodeTable(
+	r *http.Request, k *kind.Kind, format responseFormat, meta metav1.ListMeta, objects ...*object.Version,
+) ([]byte, error) {
 	result := metav1.Table{
 		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "Table"},
-		ListMeta: input.meta,
+		ListMeta: meta,
 		Rows:     []metav1.TableRow{},
 	}
-	if !input.omitColumns {
+	if !format.omitColumns {
 		result.ColumnDefinitions = table.Columns(k)
 	}
 
 	// A table that does not show a list has no resourceVersion yet, and gets that
 	// of its single object.
-	if len(input.objects) == 1 && result.ResourceVersion == "" {
-		result.ResourceVersion = input.objects[0].Meta().GetResourceVersion()
+	if len(objects) == 1 && result.ResourceVersion == "" {
+		result.ResourceVersion = objects[0].Meta().GetResourceVersion()
 	}
 
-	for _, v := range input.objects {
+	for _, v := range objects {
 		row, err := tableRow(k, v, r.URL.Query().Get("includeObject"))
 		if err != nil {
 			return nil, err
@@ -76,12 +68,8 @@ func encodeTable(r *http.Request, k *kind.Kind, input *tableInput) ([]byte, erro
 // parameter, which says how much of the object the row carries besides its
 // cells. An unknown value is an error.
 func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow, error) {
-	obj, err := v.ObjectAs(k)
-	if err != nil {
-		return metav1.TableRow{}, err
-	}
-
 	var raw []byte
+	var err error
 	switch metav1.IncludeObjectPolicy(include) {
 	case metav1.IncludeNone:
 		// The row consists of its cells alone.
@@ -99,7 +87,7 @@ func tableRow(k *kind.Kind, v *object.Version, include string) (metav1.TableRow,
 	}
 
 	return metav1.TableRow{
-		Cells:  table.Cells(k, obj, v.Meta()),
+		Cells:  table.Cells(k, v.ConvertTo(k).Object(), v.Meta()),
 		Object: runtime.RawExtension{Raw: raw},
 	}, nil
 }

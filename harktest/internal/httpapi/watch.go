@@ -68,6 +68,10 @@ func (h *Handler) serveWatch(
 		return nil
 	}
 
+	timeout := h.options.WatchTimeout
+	if options.TimeoutSeconds != nil && *options.TimeoutSeconds > 0 {
+		timeout = time.Duration(*options.TimeoutSeconds) * time.Second
+	}
 	stream := &watchStream{
 		changes: changes,
 		outbox: outbox{
@@ -78,13 +82,20 @@ func (h *Handler) serveWatch(
 		writer:          writer,
 		allowsBookmarks: options.AllowWatchBookmarks,
 		closed:          closed,
-		timers:          newWatchTimers(&h.options, options),
+		bookmarks:       time.Tick(h.options.BookmarkInterval),
+		deadline:        time.After(timeout),
 		removed:         t.Kind.Removed(),
 	}
-	defer stream.timers.stop()
+	if timeout > bookmarkLead {
+		stream.finalBookmark = time.After(timeout - bookmarkLead)
+	}
 	stream.run()
 	return nil
 }
+
+// bookmarkLead is how long before its timeout a watch sends a last bookmark, so
+// that the client can resume from a recent resourceVersion.
+const bookmarkLead = 2 * time.Second
 
 // parseWatchOptions returns the options of a watch, with their defaults. name
 // is the name of an object in the path, to which the watch is then limited. It
@@ -112,7 +123,7 @@ func (h *Handler) parseWatchOptions(
 func noStreamingListsError() error {
 	const detail = "sendInitialEvents is forbidden for watch " +
 		"unless the WatchList feature gate is enabled"
-	return invalidOptionsError("ListOptions", field.ErrorList{
+	return service.InvalidOptionsError("ListOptions", field.ErrorList{
 		field.Forbidden(field.NewPath("sendInitialEvents"), detail),
 	})
 }
@@ -134,8 +145,10 @@ type watchStream struct {
 	allowsBookmarks bool // the client asked for bookmarks
 	wantsBookmark   bool // a timer fired, and its bookmark is not queued yet
 
-	timers watchTimers
-	closed <-chan struct{} // closed by CloseWatches
+	bookmarks     <-chan time.Time
+	finalBookmark <-chan time.Time // nil if the watch is too short for one
+	deadline      <-chan time.Time
+	closed        <-chan struct{} // closed by CloseWatches
 
 	// removed is closed when the CRD of the watched kind is deleted or changed.
 	// wait then sets the field to nil, so that the channel does not fire again.
@@ -217,9 +230,9 @@ func (s *watchStream) wait(
 	case <-changed:
 	case <-due:
 	case <-lifted:
-	case <-s.timers.bookmarks.C:
+	case <-s.bookmarks:
 		s.wantsBookmark = s.allowsBookmarks
-	case <-s.timers.finalBookmark.C:
+	case <-s.finalBookmark:
 		s.wantsBookmark = s.allowsBookmarks
 	case <-s.removed:
 		s.isDraining = true
@@ -227,47 +240,10 @@ func (s *watchStream) wait(
 
 	case <-s.closed:
 		return false
-	case <-s.timers.deadline.C:
+	case <-s.deadline:
 		return false
 	case <-s.writer.request.Context().Done():
 		return false
 	}
 	return true
-}
-
-// watchTimers says when a watch sends bookmarks and when it ends.
-type watchTimers struct {
-	bookmarks     *time.Ticker
-	finalBookmark *time.Timer // the last bookmark, shortly before the end
-	deadline      *time.Timer
-}
-
-// bookmarkLead is how long before its timeout a watch sends a last bookmark, so
-// that the client can resume from a recent resourceVersion.
-const bookmarkLead = 2 * time.Second
-
-// newWatchTimers starts the timers of a watch. The caller must stop them.
-func newWatchTimers(server *Options, requested metainternal.ListOptions) watchTimers {
-	timeout := server.WatchTimeout
-	if requested.TimeoutSeconds != nil && *requested.TimeoutSeconds > 0 {
-		timeout = time.Duration(*requested.TimeoutSeconds) * time.Second
-	}
-
-	timers := watchTimers{
-		bookmarks:     time.NewTicker(server.BookmarkInterval),
-		finalBookmark: time.NewTimer(timeout - bookmarkLead),
-		deadline:      time.NewTimer(timeout),
-	}
-	if timeout <= bookmarkLead {
-		// The watch is too short for a last bookmark. A stopped timer never fires,
-		// so wait needs no special case.
-		timers.finalBookmark.Stop()
-	}
-	return timers
-}
-
-func (t watchTimers) stop() {
-	t.bookmarks.Stop()
-	t.finalBookmark.Stop()
-	t.deadline.Stop()
 }

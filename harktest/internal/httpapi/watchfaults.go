@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bytes"
 
+	"github.com/gocampus/hark/harktest/internal/object"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
 
@@ -160,13 +161,12 @@ func (w *watchWriter) corruptObject(start int) {
 // wrapInEnvelope), which begins with a magic number and ends with protobufTail.
 // Those two are left intact.
 func corruptProtobuf(frame []byte) {
-	const magic = "k8s\x00"
-	envelope := bytes.Index(frame, []byte(magic))
+	envelope := bytes.Index(frame, []byte(object.ProtobufMagic))
 	if envelope < 0 {
 		return
 	}
 
-	lastKept := max(envelope+len(magic), len(frame)/2)
+	lastKept := max(envelope+len(object.ProtobufMagic), len(frame)/2)
 	for i := lastKept + 1; i < len(frame)-len(protobufTail); i++ {
 		frame[i] = 0xff
 	}

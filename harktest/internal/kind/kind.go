@@ -71,13 +71,6 @@ type Kind struct {
 	// objects of all its versions are written. It is nil if this kind is the
 	// storage version itself, or has no CRD.
 	Hub *Kind
-	// ToHub returns a copy of an object of this kind, converted to Hub. It is nil
-	// if Hub is nil.
-	ToHub func(runtime.Object) (runtime.Object, error)
-	// FromHub returns a copy of a stored object, converted to this kind. It is
-	// set for every version of a CRD. Even the storage version needs it, for
-	// objects that were written while another version was the storage version.
-	FromHub func(runtime.Object) (runtime.Object, error)
 
 	typ     reflect.Type  // the objects' struct type; nil if they are unstructured
 	removed chan struct{} // made by the Registry, and closed when it drops the kind
@@ -126,6 +119,14 @@ func (k *Kind) StorageKind() *Kind {
 		return k.Hub
 	}
 	return k
+}
+
+// Convert returns a copy of a custom resource with the apiVersion of k, as the
+// conversion strategy None does. Conversion webhooks are not called.
+func (k *Kind) Convert(obj runtime.Object) runtime.Object {
+	obj = obj.DeepCopyObject()
+	obj.GetObjectKind().SetGroupVersionKind(k.GVK)
+	return obj
 }
 
 // Removed returns a channel that is closed when the Registry drops k, so that

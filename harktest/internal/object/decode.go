@@ -51,10 +51,10 @@ type Decoder struct {
 }
 
 // AcceptedMediaTypes lists the media types that an object of a kind can be sent
-// in.
+// in, or all of them if k is nil.
 func AcceptedMediaTypes(k *kind.Kind) []string {
 	types := []string{MediaJSON, MediaYAML}
-	if k.HasProtobuf() {
+	if k == nil || k.HasProtobuf() {
 		types = append(types, MediaProtobuf)
 	}
 	return types

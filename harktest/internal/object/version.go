@@ -191,18 +191,20 @@ func (v *Version) Labels() labels.Set { return v.meta.GetLabels() }
 func (v *Version) Fields() fields.Set { return v.fields() }
 
 // isStoredAs reports whether readers of kind k get the stored object as it is.
-// A kind without FromHub has no CustomResourceDefinition (CRD), and so only one
-// API version. Other kinds are compared by GVK and not by pointer, because a
-// change of the CRD replaces its Kind values while its objects stay.
+// A kind without a CustomResourceDefinition (CRD) has only one API version.
+// Other kinds are compared by GVK and not by pointer, because a change of the
+// CRD replaces its Kind values while its objects stay. Even the storage version
+// may differ, if v was written while another one was the storage version.
 func (v *Version) isStoredAs(k *kind.Kind) bool {
-	return k.FromHub == nil || k.GVK == v.kind.GVK
+	return k.Definition == "" || k.GVK == v.kind.GVK
 }
 
 // ConvertTo returns v in another API version, k, which must belong to the same
 // kind as v. The result is cached, and is v itself if no conversion is needed.
-func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
+// As in the API, it does not get the defaults of k.
+func (v *Version) ConvertTo(k *kind.Kind) *Version {
 	if v.isStoredAs(k) {
-		return v, nil
+		return v
 	}
 
 	var cached []*Version
@@ -211,15 +213,11 @@ func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
 	}
 	for _, converted := range cached {
 		if converted.kind == k {
-			return converted, nil
+			return converted
 		}
 	}
 
-	obj, err := k.FromHub(v.Object())
-	if err != nil {
-		return nil, err
-	}
-	converted := New(k, obj)
+	converted := New(k, k.Convert(v.Object()))
 
 	// An entry with the same GVK is left over from an earlier state of the CRD.
 	isOutdated := func(other *Version) bool { return other.kind.GVK == k.GVK }
@@ -229,25 +227,13 @@ func (v *Version) ConvertTo(k *kind.Kind) (*Version, error) {
 	// Concurrent calls may overwrite each other's entries. That only costs
 	// another conversion.
 	v.conversions.Store(&next)
-	return converted, nil
-}
-
-// ObjectAs returns the object converted to kind k. It must not be changed.
-func (v *Version) ObjectAs(k *kind.Kind) (runtime.Object, error) {
-	converted, err := v.ConvertTo(k)
-	if err != nil {
-		return nil, err
-	}
-	return converted.Object(), nil
+	return converted
 }
 
 // JSON returns the object converted to kind k, as JSON without a final newline.
 // An object with a Go type lacks apiVersion and kind; see AppendTypedJSON.
 func (v *Version) JSON(k *kind.Kind) ([]byte, error) {
-	converted, err := v.ConvertTo(k)
-	if err != nil {
-		return nil, err
-	}
+	converted := v.ConvertTo(k)
 	return converted.json.encodeOnce(converted, encodeJSON)
 }
 
@@ -272,9 +258,6 @@ func (v *Version) UncachedProtobuf() ([]byte, error) { return encodeProtobuf(v.O
 // without an envelope. It returns ErrNoProtobuf if the kind has no such
 // encoding.
 func (v *Version) Protobuf(k *kind.Kind) ([]byte, error) {
-	converted, err := v.ConvertTo(k)
-	if err != nil {
-		return nil, err
-	}
+	converted := v.ConvertTo(k)
 	return converted.protobuf.encodeOnce(converted, encodeProtobuf)
 }

@@ -19,11 +19,26 @@ import (
 // A write holds no lock between reading an object and storing the result, so
 // another write may come in between. The functions that replace or remove an
 // object therefore take the Record that the write has read, and return
-// mvcc.ErrConflict if that record is no longer current. Most callers then read
-// the object again and start over.
+// mvcc.ErrConflict if that record is no longer current. Most callers then start
+// over; see withNewest.
 
 // storeChange is one creation, update or removal in the store.
 type storeChange = mvcc.Change[*object.Version]
+
+// withNewest calls try with the current record of the target, and again with a
+// newer one whenever it returns mvcc.ErrConflict. It returns a NotFound error if
+// the object does not exist.
+func (s *Service) withNewest(t Target, try func(*Record) error) error {
+	for {
+		record := s.currentRecord(t)
+		if record == nil {
+			return t.notFoundError()
+		}
+		if err := try(record); !errors.Is(err, mvcc.ErrConflict) {
+			return err
+		}
+	}
+}
 
 // commit stores a change and carries out its consequences. A change of a
 // CustomResourceDefinition (CRD) updates the kinds that are served. Any other
@@ -90,10 +105,7 @@ func (s *Service) reportChange(t Target, before *Record, c storeChange) {
 // commitNew stores a new object, or returns an AlreadyExists error if its name
 // is taken. A dry run stores nothing.
 func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	version, err := toStoredVersion(t.Kind, obj)
-	if err != nil {
-		return nil, err
-	}
+	version := object.New(t.Kind.StorageKind(), toStorageKind(t.Kind, obj))
 	t.Name = version.Meta().GetName()
 	if err := checkEncodable(version); err != nil {
 		return nil, err
@@ -112,7 +124,7 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 		return nil, errors.New("resourceVersion should not be set on objects to be created")
 	}
 
-	err = s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
+	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
 	if errors.Is(err, mvcc.ErrConflict) {
 		return nil, s.alreadyExistsError(t)
 	}
@@ -144,11 +156,7 @@ func (s *Service) alreadyExistsError(t Target) error {
 func (s *Service) commitIfChanged(
 	t Target, record *Record, next runtime.Object, dryRun bool,
 ) (*object.Version, error) {
-	version, err := toStoredVersion(t.Kind, next)
-	if err != nil {
-		return nil, err
-	}
-
+	version := object.New(t.Kind.StorageKind(), toStorageKind(t.Kind, next))
 	if isNoOpUpdate(record.Value, version) {
 		return record.Value, nil
 	}
@@ -231,28 +239,16 @@ func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, erro
 	return last, nil
 }
 
-// toStoredVersion converts an object of kind k to its storage kind, and wraps
-// it for the store. The result may share its memory with obj.
-func toStoredVersion(k *kind.Kind, obj runtime.Object) (*object.Version, error) {
-	stored, err := toStorageKind(k, obj)
-	if err != nil {
-		return nil, err
-	}
-	return object.New(k.StorageKind(), stored), nil
-}
-
 // toStorageKind converts obj from k, the API version of a request, to the API
-// version in which it is stored. These differ only for a CRD with several
-// versions. Otherwise obj itself is returned.
-func toStorageKind(k *kind.Kind, obj runtime.Object) (runtime.Object, error) {
-	if k.ToHub == nil {
-		return obj, nil
+// version in which it is stored, and sets the defaults of that. The two differ
+// only for a CRD with several versions. Otherwise obj itself is returned.
+func toStorageKind(k *kind.Kind, obj runtime.Object) runtime.Object {
+	if k.Hub == nil {
+		return obj
 	}
-	stored, err := k.ToHub(obj)
-	if err != nil {
-		return nil, BadRequest("%v", err)
-	}
-	return stored, nil
+	stored := k.Hub.Convert(obj)
+	k.Hub.SetSchemaDefaults(stored)
+	return stored
 }
 
 // checkEncodable rejects objects that cannot be encoded. A stored one would

@@ -50,11 +50,11 @@ type definition struct {
 // definitionNames is spec.names or status.acceptedNames of a CRD.
 type definitionNames struct {
 	Plural     string   `json:"plural"`
-	Singular   string   `json:"singular"`
+	Singular   string   `json:"singular,omitempty"`
 	Kind       string   `json:"kind"`
-	ListKind   string   `json:"listKind"`
-	ShortNames []string `json:"shortNames"`
-	Categories []string `json:"categories"`
+	ListKind   string   `json:"listKind,omitempty"`
+	ShortNames []string `json:"shortNames,omitempty"`
+	Categories []string `json:"categories,omitempty"`
 }
 
 // definitionVersion is an element of spec.versions of a CRD.
@@ -120,7 +120,8 @@ func setDefinitionDefaults(u *unstructured.Unstructured) {
 	if !ok {
 		return
 	}
-	spec["names"] = d.Spec.Names.toUnstructured()
+	// This cannot fail, because the names are only strings.
+	spec["names"], _ = runtime.DefaultUnstructuredConverter.ToUnstructured(&d.Spec.Names)
 
 	// A real server omits this field if it is false.
 	if spec["preserveUnknownFields"] == false {
@@ -191,33 +192,4 @@ func addStoredVersion(u *unstructured.Unstructured, d *definition) error {
 		return BadRequest("%v", err)
 	}
 	return nil
-}
-
-// toUnstructured returns the names as decoded JSON, without the optional ones
-// that are empty.
-func (n definitionNames) toUnstructured() map[string]any {
-	fields := map[string]any{"plural": n.Plural, "kind": n.Kind}
-	if n.Singular != "" {
-		fields["singular"] = n.Singular
-	}
-	if n.ListKind != "" {
-		fields["listKind"] = n.ListKind
-	}
-	if len(n.ShortNames) > 0 {
-		fields["shortNames"] = toJSONArray(n.ShortNames)
-	}
-	if len(n.Categories) > 0 {
-		fields["categories"] = toJSONArray(n.Categories)
-	}
-	return fields
-}
-
-// toJSONArray converts values to the only type of slice that an unstructured
-// object may contain.
-func toJSONArray(values []string) []any {
-	array := make([]any, len(values))
-	for i, value := range values {
-		array[i] = value
-	}
-	return array
 }

@@ -15,9 +15,7 @@ import (
 // This file translates a CustomResourceDefinition (CRD) into kinds for the
 // registry, one for each of its API versions. All versions share the same
 // objects, which are written in the storage version. kind.Kind calls that
-// version the hub. Converting an object to another version changes its
-// apiVersion, as the conversion strategy None does. Conversion webhooks are not
-// called.
+// version the hub.
 
 // servedKinds returns the kinds to register for a CRD. The storage version
 // comes first. It is included even if it is not served, because the other
@@ -31,13 +29,8 @@ func (d *definition) servedKinds() []*kind.Kind {
 	var kinds []*kind.Kind
 	for i, v := range d.versionsStorageFirst() {
 		k := d.kindForVersion(v)
-
-		// Even the storage version needs a conversion, because objects may have
-		// been stored before it became the storage version.
-		k.FromHub = storageReader(k)
 		if isStorageVersion := i == 0; !isStorageVersion {
 			k.Hub = kinds[0]
-			k.ToHub = storageWriter(kinds[0])
 		}
 		if v.Served || v.Storage {
 			kinds = append(kinds, k)
@@ -60,9 +53,9 @@ func (d *definition) versionsStorageFirst() []definitionVersion {
 	return append(storage, others...)
 }
 
-// kindForVersion returns the kind for one version of a CRD, without its
-// conversions. It uses status.acceptedNames, because a name in the spec may be
-// taken by another CRD.
+// kindForVersion returns the kind for one version of a CRD, without its Hub. It
+// uses status.acceptedNames, because a name in the spec may be taken by another
+// CRD.
 func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 	names := d.Status.AcceptedNames
 	k := &kind.Kind{
@@ -133,29 +126,4 @@ func (d *definition) successorOf(name string) string {
 		}
 	}
 	return best
-}
-
-// storageReader returns a function that converts stored custom resources to
-// kind k. As in the API, they do not get the defaults of k.
-func storageReader(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
-	return func(obj runtime.Object) (runtime.Object, error) {
-		return copyAsKind(k, obj), nil
-	}
-}
-
-// storageWriter returns a function that converts custom resources to the
-// storage kind k, and sets the defaults of k's schema.
-func storageWriter(k *kind.Kind) func(runtime.Object) (runtime.Object, error) {
-	return func(obj runtime.Object) (runtime.Object, error) {
-		stored := copyAsKind(k, obj)
-		k.SetSchemaDefaults(stored)
-		return stored, nil
-	}
-}
-
-// copyAsKind returns a copy of a custom resource with the apiVersion of k.
-func copyAsKind(k *kind.Kind, obj runtime.Object) runtime.Object {
-	obj = obj.DeepCopyObject()
-	obj.GetObjectKind().SetGroupVersionKind(k.GVK)
-	return obj
 }

@@ -70,20 +70,16 @@ func (s *definitionStatus) setCondition(c definitionCondition) {
 // setDefinitionStatus writes the accepted names and the conditions of s to the
 // CRD u. It leaves status.storedVersions unchanged.
 func setDefinitionStatus(u *unstructured.Unstructured, s definitionStatus) error {
-	var conditions []any
-	for _, c := range s.Conditions {
-		fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&c)
-		if err != nil {
-			return err
-		}
-		conditions = append(conditions, fields)
-	}
-
-	if err := unstructured.SetNestedSlice(u.Object, conditions, "status", "conditions"); err != nil {
+	status, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&s)
+	if err != nil {
 		return err
 	}
-	return unstructured.SetNestedMap(
-		u.Object, s.AcceptedNames.toUnstructured(), "status", "acceptedNames")
+	for _, name := range []string{"conditions", "acceptedNames"} {
+		if err := unstructured.SetNestedField(u.Object, status[name], "status", name); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // takenNames holds the names that are in use in an API group. Names of

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -11,7 +10,6 @@ import (
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
@@ -68,22 +66,17 @@ func (s *Service) deleteTarget(
 		s.options.BeforeDelete(t, &d.options)
 	}
 	if errs := metavalidation.ValidateDeleteOptions(&d.options); len(errs) > 0 {
-		return nil, false, invalidOptionsError("DeleteOptions", errs)
+		return nil, false, InvalidOptionsError("DeleteOptions", errs)
 	}
 	if err := checkDeletable(t); err != nil {
 		return nil, false, err
 	}
 
-	for {
-		record := s.currentRecord(t)
-		if record == nil {
-			return nil, false, t.notFoundError()
-		}
+	err = s.withNewest(t, func(record *Record) error {
 		version, gone, err = s.tryDelete(t, record, d)
-		if !errors.Is(err, mvcc.ErrConflict) {
-			return version, gone, err
-		}
-	}
+		return err
+	})
+	return version, gone, err
 }
 
 // tryDelete makes one attempt at Delete. It returns mvcc.ErrConflict if the
@@ -91,10 +84,7 @@ func (s *Service) deleteTarget(
 func (s *Service) tryDelete(
 	t Target, record *Record, d deleteRequest,
 ) (version *object.Version, gone bool, err error) {
-	old, err := record.Value.ConvertTo(t.Kind)
-	if err != nil {
-		return nil, false, apierrors.NewInternalError(err)
-	}
+	old := record.Value.ConvertTo(t.Kind)
 	if err := checkDeletePreconditions(t, old.Meta(), d.options.Preconditions); err != nil {
 		return nil, false, err
 	}
@@ -169,21 +159,15 @@ func (s *Service) commitThenRemove(
 // removeNewest removes whichever object has the target's name now. Like a real
 // server, it checks the preconditions of the request, but does not look at
 // finalizers again.
-func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (*object.Version, error) {
-	for {
-		record := s.currentRecord(t)
-		if record == nil {
-			return nil, t.notFoundError()
-		}
+func (s *Service) removeNewest(t Target, p *metav1.Preconditions) (last *object.Version, err error) {
+	err = s.withNewest(t, func(record *Record) error {
 		if err := checkDeletePreconditions(t, record.Value.Meta(), p); err != nil {
-			return nil, err
+			return err
 		}
-
-		version, err := s.commitRemoval(t, record)
-		if !errors.Is(err, mvcc.ErrConflict) {
-			return version, err
-		}
-	}
+		last, err = s.commitRemoval(t, record)
+		return err
+	})
+	return last, err
 }
 
 // checkDeletePreconditions returns a conflict if p, which may be nil, names a

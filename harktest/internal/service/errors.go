@@ -52,11 +52,15 @@ func invalidError(t Target, name string, errs field.ErrorList) error {
 	return apierrors.NewInvalid(t.Kind.GVK.GroupKind(), name, errs)
 }
 
-// invalidOptionsError returns the API's Invalid error for the options of a
-// request. optionsKind is their kind, such as "ListOptions".
-func invalidOptionsError(optionsKind string, errs field.ErrorList) error {
+// InvalidOptionsError returns the API's Invalid error for the options of a
+// request, or nil if errs is empty. optionsKind is their kind, such as
+// "ListOptions".
+func InvalidOptionsError(optionsKind string, errs field.ErrorList) error {
+	if len(errs) == 0 {
+		return nil
+	}
 	groupKind := schema.GroupKind{Group: metav1.GroupName, Kind: optionsKind}
-	return apierrors.NewInvalid(groupKind, "", errs)
+	return apierrors.NewInvalid(groupKind, "" /* name */, errs)
 }
 
 // notFoundError returns the API's error for a target that does not exist.

@@ -91,7 +91,7 @@ func (s *Service) List(t Target, o ListOptions) (*List, error) {
 func validateListOptions(o *ListOptions) error {
 	errs := internalvalidation.ValidateListOptions(o, true /* isWatchListFeatureEnabled */)
 	if len(errs) > 0 {
-		return invalidOptionsError("ListOptions", errs)
+		return InvalidOptionsError("ListOptions", errs)
 	}
 	return nil
 }

@@ -71,10 +71,7 @@ func (s *Service) tryLoad(t Target, obj runtime.Object, mode ifExists) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
 	}
-	obj, err := toStorageKind(t.Kind, obj)
-	if err != nil {
-		return err
-	}
+	obj = toStorageKind(t.Kind, obj)
 	t.Kind = t.Kind.StorageKind()
 
 	m, err := meta.Accessor(obj)

@@ -43,7 +43,7 @@ func (s *Service) CreateNamespaces(names ...string) error {
 }
 
 // setAndAdmitNamespace gives a new object the namespace of the request, and
-// checks that the namespace accepts new objects.
+// rejects the object if that namespace is missing or being deleted.
 func (s *Service) setAndAdmitNamespace(t Target, m metav1.Object) error {
 	if err := setOrCheckNamespace(t, m); err != nil {
 		return err
@@ -51,12 +51,7 @@ func (s *Service) setAndAdmitNamespace(t Target, m metav1.Object) error {
 	if !t.Kind.Namespaced {
 		return nil
 	}
-	return s.admitNamespace(t, m.GetName())
-}
 
-// admitNamespace rejects a new object if the target's namespace is missing or
-// being deleted. name is the object's name, for the error.
-func (s *Service) admitNamespace(t Target, name string) error {
 	record := s.store.Get("namespaces", watch.Key{Name: t.Namespace})
 	if record == nil {
 		return apierrors.NewNotFound(namespacesResource, t.Namespace)
@@ -67,7 +62,7 @@ func (s *Service) admitNamespace(t Target, name string) error {
 
 	reason := fmt.Errorf(
 		"unable to create new content in namespace %s because it is being terminated", t.Namespace)
-	err := apierrors.NewForbidden(t.Kind.Resource(), name, reason)
+	err := apierrors.NewForbidden(t.Kind.Resource(), m.GetName(), reason)
 	err.ErrStatus.Details.Causes = append(err.ErrStatus.Details.Causes, metav1.StatusCause{
 		Type:    "NamespaceTerminating",
 		Message: "namespace " + t.Namespace + " is being terminated",

@@ -47,11 +47,7 @@ const noReplicas = math.MinInt32
 
 // scaleOfVersion is scaleOf for a stored object, which it converts to kind k.
 func scaleOfVersion(k *kind.Kind, v *object.Version) (*autoscalingv1.Scale, error) {
-	obj, err := v.ObjectAs(k)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
-	return scaleOf(k, obj)
+	return scaleOf(k, v.ConvertTo(k).Object())
 }
 
 // scaleOf returns the scale subresource of an object of kind k.

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"errors"
 	"fmt"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -11,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"github.com/gocampus/hark/harktest/internal/mvcc"
 	"github.com/gocampus/hark/harktest/internal/object"
 )
 
@@ -29,17 +27,12 @@ type Transform func(current runtime.Object) (runtime.Object, error)
 // current one, or Update returns a Conflict error. An update that changes
 // nothing stores nothing. One that removes the last finalizer of an object that
 // is being deleted may remove the object; see isReadyForRemoval.
-func (s *Service) Update(t Target, change Transform, o WriteOptions) (*object.Version, error) {
-	for {
-		record := s.currentRecord(t)
-		if record == nil {
-			return nil, t.notFoundError()
-		}
-		version, err := s.tryUpdate(t, record, change, o)
-		if !errors.Is(err, mvcc.ErrConflict) {
-			return version, err
-		}
-	}
+func (s *Service) Update(t Target, change Transform, o WriteOptions) (v *object.Version, err error) {
+	err = s.withNewest(t, func(record *Record) error {
+		v, err = s.tryUpdate(t, record, change, o)
+		return err
+	})
+	return v, err
 }
 
 // Replace replaces an existing object with obj, by the rules of Update. If obj
@@ -110,10 +103,7 @@ func (s *Service) createMissing(
 func (s *Service) tryUpdate(
 	t Target, record *Record, change Transform, o WriteOptions,
 ) (*object.Version, error) {
-	old, err := record.Value.ConvertTo(t.Kind)
-	if err != nil {
-		return nil, apierrors.NewInternalError(err)
-	}
+	old := record.Value.ConvertTo(t.Kind)
 	next, err := change(old.Copy())
 	if err != nil {
 		return nil, err

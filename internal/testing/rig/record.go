@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/logtest"
 )
 
 // This file has the types in which a test collects what a controller does on
@@ -81,10 +82,11 @@ func (l *Lines) WantLast(t *testing.T, want string) {
 // Starts records when the reconciles of a controller start. It can also collect
 // the controller's log; see Logger. The zero value is ready for concurrent use.
 type Starts struct {
+	logtest.Buffer // the output of Logger; Take does not clear it
+
 	mu    sync.Mutex
-	names []string        // of the reconciled objects, since the last Take
-	times []time.Time     // times[i] is when the reconcile of names[i] started
-	log   strings.Builder // the output of Logger; Take does not clear it
+	names []string    // of the reconciled objects, since the last Take
+	times []time.Time // times[i] is when the reconcile of names[i] started
 }
 
 // Add records that a reconcile of k starts now.
@@ -128,21 +130,9 @@ func (s *Starts) Take() ([]string, []time.Time) {
 	return names, times
 }
 
-// Write appends to the log. It makes s the io.Writer of Logger.
-func (s *Starts) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.log.Write(p)
-}
-
-// Logger returns a logger whose output Logged searches.
-func (s *Starts) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(s, nil)) }
-
 // Logged returns the lines of the log that contain a text.
 func (s *Starts) Logged(text string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.DeleteFunc(strings.Split(s.log.String(), "\n"), func(line string) bool {
+	return slices.DeleteFunc(strings.Split(s.String(), "\n"), func(line string) bool {
 		return !strings.Contains(line, text)
 	})
 }
