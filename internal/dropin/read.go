@@ -12,7 +12,6 @@ import (
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
-	"github.com/gocampus/hark/internal/informer/store"
 	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/watch"
 )
@@ -107,15 +106,14 @@ func (i *SharedIndexInformer) Select(
 // as that of client-go's maps does. A program that takes only the first objects of
 // each list would otherwise never get to the others.
 func (i *SharedIndexInformer) selectInAnyOrder(terms []informer.Term, limit int) []*wire.Object {
-	// The store keeps larger sets in maps, so only a small one needs a shuffle.
-	atLeast := NoLimit
+	// With a limit, the store returns neighbors, which tend to belong to one application.
+	const minCandidates = 64
+	candidates := NoLimit
 	if limit != NoLimit {
-		atLeast = max(limit, store.MaxFew)
+		candidates = max(limit, minCandidates)
 	}
-	found := i.core.Store().Select(terms, atLeast)
-	if len(found) <= store.MaxFew {
-		rand.Shuffle(len(found), func(a, b int) { found[a], found[b] = found[b], found[a] })
-	}
+	found := i.core.Store().Select(terms, candidates)
+	rand.Shuffle(len(found), func(a, b int) { found[a], found[b] = found[b], found[a] })
 
 	if limit != NoLimit {
 		return found[:min(limit, len(found))]

@@ -6,27 +6,33 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/store"
+	"github.com/gocampus/hark/internal/support/positions"
 	"github.com/gocampus/hark/watch"
 )
 
 // deferredList holds the last state that a running list has delivered for each key, until
 // the list is complete: see relist.go. The zero value is an empty list.
 type deferredList struct {
-	// listed holds the objects that exist, in the order in which their keys have first
+	// listed holds the objects that exist, in the order in which they have first
 	// arrived. The element of a key that was dropped again is zero. An unchanged object
 	// is here only with Options.LikeClientGo, to give it its place among the events.
 	listed []store.Listed
-	// positions has the position of each key in listed.
-	positions map[watch.Key]int
+	// byKey finds the elements of listed that are not zero.
+	byKey positions.Table
 
 	// deleted holds the final states from DELETED events, which a streaming list may
 	// deliver before its end.
 	deleted map[watch.Key]*wire.Object
 }
 
+// find returns the position of a key's object in listed.
+func (d *deferredList) find(k watch.Key) (at uint32, exists bool) {
+	return d.byKey.Find(positions.HashOf(k), func(at uint32) bool { return d.listed[at].New.Key() == k })
+}
+
 // get returns the last state of a key, which may be that of its deletion, or nil.
 func (d *deferredList) get(k watch.Key) *wire.Object {
-	if at, exists := d.positions[k]; exists && d.listed[at].New != nil {
+	if at, exists := d.find(k); exists {
 		return d.listed[at].New
 	}
 	return d.deleted[k]
@@ -36,15 +42,12 @@ func (d *deferredList) get(k watch.Key) *wire.Object {
 func (d *deferredList) put(l store.Listed) {
 	k := l.New.Key()
 	delete(d.deleted, k)
-	if at, exists := d.positions[k]; exists {
+	if at, exists := d.find(k); exists {
 		d.listed[at] = l
 		return
 	}
 
-	if d.positions == nil {
-		d.positions = map[watch.Key]int{}
-	}
-	d.positions[k] = len(d.listed)
+	d.byKey.Add(positions.HashOf(k), uint32(len(d.listed)))
 	d.listed = append(d.listed, l)
 }
 
@@ -60,7 +63,8 @@ func (d *deferredList) putDeleted(final *wire.Object) {
 // drop forgets the state of a key.
 func (d *deferredList) drop(k watch.Key) {
 	delete(d.deleted, k)
-	if at, exists := d.positions[k]; exists {
+	if at, exists := d.find(k); exists {
+		d.byKey.Remove(positions.HashOf(k), at)
 		d.listed[at] = store.Listed{}
 	}
 }
@@ -68,9 +72,9 @@ func (d *deferredList) drop(k watch.Key) {
 // dropAll forgets the states of all keys that match.
 func (d *deferredList) dropAll(matches func(watch.Key) bool) {
 	maps.DeleteFunc(d.deleted, func(k watch.Key, _ *wire.Object) bool { return matches(k) })
-	for k := range d.positions {
-		if matches(k) {
-			d.drop(k)
+	for _, l := range d.listed {
+		if l.New != nil && matches(l.New.Key()) {
+			d.drop(l.New.Key())
 		}
 	}
 }

@@ -16,7 +16,7 @@ const module = "github.com/gocampus/hark"
 var layers = [][]string{
 	// Small helpers and pure state machines.
 	{"internal/support/chans", "internal/support/logs", "internal/support/opaque"},
-	{"internal/support/probes", "internal/support/sleep"},
+	{"internal/support/positions", "internal/support/probes", "internal/support/sleep"},
 	{"internal/election/lease", "internal/election/membership", "internal/scope", "internal/scope/placement"},
 	{"internal/controller/expiring", "internal/informer/reflector/restore", "kube/internal/bounded"},
 	{"internal/informer/loglimit"},

@@ -3,12 +3,13 @@ package store
 import (
 	"iter"
 	"maps"
+	"slices"
 	"strings"
 )
 
 // assumptionIndex finds assumptions by the values of their objects, as the
 // buckets of the indexes do for records. It has no empty sets.
-type assumptionIndex map[indexValue]*memberSet[*assumption]
+type assumptionIndex map[indexValue]*assumptionSet
 
 // indexValue is a value of the index at a position in Store.indexes.
 type indexValue struct {
@@ -32,7 +33,7 @@ func (x assumptionIndex) add(a *assumption) {
 		if x[v] == nil {
 			// The value may point into the object, which the set may outlive.
 			v.value = strings.Clone(v.value)
-			x[v] = new(memberSet[*assumption])
+			x[v] = new(assumptionSet)
 		}
 		x[v].add(a)
 	}
@@ -79,7 +80,7 @@ func (s *Store) candidateAssumptions(terms []Term) iter.Seq[*assumption] {
 // find returns the sets for some values of one index, and the sum of their sizes.
 func (x assumptionIndex) find(
 	position int, values []string,
-) (sets []*memberSet[*assumption], count int) {
+) (sets []*assumptionSet, count int) {
 	for _, value := range values {
 		if set := x[indexValue{position, value}]; set != nil {
 			sets = append(sets, set)
@@ -90,7 +91,7 @@ func (x assumptionIndex) find(
 }
 
 // membersOf iterates over the members of one set after the other.
-func membersOf(sets []*memberSet[*assumption]) iter.Seq[*assumption] {
+func membersOf(sets []*assumptionSet) iter.Seq[*assumption] {
 	return func(yield func(*assumption) bool) {
 		for _, set := range sets {
 			for a := range set.all {
@@ -100,4 +101,48 @@ func membersOf(sets []*memberSet[*assumption]) iter.Seq[*assumption] {
 			}
 		}
 	}
+}
+
+// assumptionSet holds the assumptions under one value. Most values have few,
+// for which a slice takes less memory than a map. So the set begins as a
+// slice, and becomes a map when it outgrows maxFew. At most one of the fields is
+// set.
+type assumptionSet struct {
+	few  []*assumption // up to maxFew
+	many map[*assumption]struct{}
+}
+
+// maxFew is the size above which an assumptionSet uses a map.
+const maxFew = 64
+
+func (s *assumptionSet) len() int { return len(s.few) + len(s.many) }
+
+// all iterates over the members, in no particular order.
+func (s *assumptionSet) all(yield func(*assumption) bool) {
+	// One of the two is empty, so yield is never called again after it has returned
+	// false.
+	slices.Values(s.few)(yield)
+	maps.Keys(s.many)(yield)
+}
+
+// add adds a member that the set lacks.
+func (s *assumptionSet) add(m *assumption) {
+	switch {
+	case s.many != nil:
+		s.many[m] = struct{}{}
+	case len(s.few) < maxFew:
+		s.few = append(s.few, m)
+	default:
+		s.many = map[*assumption]struct{}{m: {}}
+		for _, member := range s.few {
+			s.many[member] = struct{}{}
+		}
+		s.few = nil
+	}
+}
+
+// remove removes a member, if the set has it.
+func (s *assumptionSet) remove(m *assumption) {
+	delete(s.many, m)
+	s.few = slices.DeleteFunc(s.few, func(member *assumption) bool { return member == m })
 }

@@ -5,57 +5,59 @@ import (
 	"strings"
 )
 
-// packedValues holds the values of one object in all indexes, in a single allocation.
-// For each index it has the number of values, and then each value behind its length.
+// packedValues holds the values of one object in all indexes. For each index it has the
+// number of values, and then each value behind its length. The numbers are uvarints.
 //
 // The values are copies, because they may be small parts of a decoded object, and would
 // keep more of it in memory.
 type packedValues string
 
-// numberSize is the size of each number in packedValues.
-const numberSize = 4
+// packer makes packedValues. The zero value is ready to use.
+//
+// Those of a list share chunks, which are freed together at its end. With an allocation for
+// each, they would leave gaps between the objects that stay, and the heap could not shrink.
+type packer struct {
+	chunk  strings.Builder
+	buffer []byte
+}
 
-// packValues packs a list of values for each index.
-func packValues(indexed [][]string) packedValues {
-	size := 0
+const maxChunkSize = 32 << 10
+
+// pack packs a list of values for each index.
+func (p *packer) pack(indexed [][]string) packedValues {
+	p.buffer = p.buffer[:0]
 	for _, values := range indexed {
-		size += numberSize
+		p.buffer = binary.AppendUvarint(p.buffer, uint64(len(values)))
 		for _, value := range values {
-			size += numberSize + len(value)
+			p.buffer = append(binary.AppendUvarint(p.buffer, uint64(len(value))), value...)
 		}
 	}
 
-	var packed strings.Builder
-	packed.Grow(size)
-	writeNumber := func(n int) {
-		var number [numberSize]byte
-		binary.LittleEndian.PutUint32(number[:], uint32(n))
-		packed.Write(number[:])
+	if len(p.buffer) > p.chunk.Cap()-p.chunk.Len() {
+		size := max(len(p.buffer), min(2*p.chunk.Cap(), maxChunkSize))
+		p.chunk.Reset()
+		p.chunk.Grow(size)
 	}
-	for _, values := range indexed {
-		writeNumber(len(values))
-		for _, value := range values {
-			writeNumber(len(value))
-			packed.WriteString(value)
-		}
-	}
-	return packedValues(packed.String())
+	begin := p.chunk.Len()
+	p.chunk.Write(p.buffer)
+	return packedValues(p.chunk.String()[begin:])
 }
 
 // unpack overwrites indexed, which must have as many lists as were packed.
 func (p packedValues) unpack(indexed [][]string) {
 	rest := string(p)
-	cut := func(size int) (front string) {
-		front = rest[:size]
+	readNumber := func() int {
+		n, size := binary.Uvarint([]byte(rest[:min(len(rest), binary.MaxVarintLen64)]))
 		rest = rest[size:]
-		return front
+		return int(n)
 	}
-	readNumber := func() int { return int(binary.LittleEndian.Uint32([]byte(cut(numberSize)))) }
 
 	for i := range indexed {
 		indexed[i] = indexed[i][:0]
 		for range readNumber() {
-			indexed[i] = append(indexed[i], cut(readNumber()))
+			length := readNumber()
+			indexed[i] = append(indexed[i], rest[:length])
+			rest = rest[length:]
 		}
 	}
 }

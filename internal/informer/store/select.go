@@ -2,17 +2,17 @@ package store
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // This file answers queries by index. An index has a bucket of records for each
 // of its values. To find the pods with app=web on the node n1, Select walks
-// through the smaller of those two buckets, and keeps the records that are also
-// in the other.
+// through the smaller of those two buckets, and keeps the records that also have
+// the other value.
 //
 // The buckets hold only what lists and watches have delivered. So Select also
 // adds the matching results of this process's writes, which are called
@@ -36,8 +36,8 @@ type Term struct {
 // once for each.
 //
 // Its cost depends on the number of records of the rarest term (see Count), and
-// likewise on that of assumptions. A term with many values may add the number of
-// its own records, but never multiplies the cost by its values.
+// likewise on that of assumptions. A term with many values never multiplies the cost
+// by their number.
 func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -64,16 +64,23 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	}
 
 	// The records are those of the rarest term, so only the others need a test.
-	var others []recordUnion
+	type test struct {
+		index  *index
+		values []string
+	}
+	var tests []test
 	for at := range terms {
 		if t := &terms[at]; t != rarest {
-			others = append(others, s.recordsOf(t, count))
+			tests = append(tests, test{s.indexes[s.indexPosition(t.Index)], t.Values})
 		}
 	}
 
-	s.eachRecord(rarest, func(r *record) (wantsMore bool) {
-		lacksRecord := func(other recordUnion) bool { return !other.has(r) }
-		if slices.ContainsFunc(others, lacksRecord) || s.isOverlaid(r) {
+	s.eachRecord(rarest, func(i recordID) (wantsMore bool) {
+		fails := func(t test) bool {
+			return t.index.eachValue(i, func(value string) bool { return !hasSorted(t.values, value) })
+		}
+		r := s.records.at(i)
+		if slices.ContainsFunc(tests, fails) || s.isOverlaid(r) {
 			return true
 		}
 		return add(r.object)
@@ -102,12 +109,11 @@ func (s *Store) IndexValues(name string) (values []string) {
 	}
 
 	// A value counts only if readers see at least one of its records.
-	for value, bucket := range s.indexes[position].buckets {
-		for r := range bucket.members.all {
-			if !s.isOverlaid(r) {
-				values = append(values, value)
-				break
-			}
+	x := s.indexes[position]
+	isOverlaid := func(i recordID) bool { return s.isOverlaid(s.records.at(i)) }
+	for value, b := range x.all {
+		if areAllOverlaid := x.eachRecord(b, isOverlaid); !areAllOverlaid {
+			values = append(values, strings.Clone(value))
 		}
 	}
 
@@ -124,11 +130,11 @@ func (s *Store) IndexValues(name string) (values []string) {
 // rarestTerm returns the term with the fewest records, and their number.
 // Without terms it returns nil, and counts all.
 func (s *Store) rarestTerm(terms []Term) (rarest *Term, fewest int) {
-	fewest = len(s.records)
+	fewest = s.records.len()
 	for at := range terms {
 		count := 0
-		s.eachBucket(&terms[at], func(members recordSet) bool {
-			count += members.len()
+		s.eachBucket(&terms[at], func(_ *index, b *bucket) bool {
+			count += int(b.count)
 			return true
 		})
 		if rarest == nil || count < fewest {
@@ -139,87 +145,38 @@ func (s *Store) rarestTerm(terms []Term) (rarest *Term, fewest int) {
 	return rarest, fewest
 }
 
-// members returns the records that an index has under a value.
-func (s *Store) members(index, value string) recordSet {
-	if position := s.indexPosition(index); position >= 0 {
-		if bucket := s.indexes[position].buckets[value]; bucket != nil {
-			return bucket.members
-		}
-	}
-	return recordSet{}
-}
-
 // eachBucket iterates over the buckets that a term's index has for its values.
-func (s *Store) eachBucket(t *Term, yield func(members recordSet) bool) {
+func (s *Store) eachBucket(t *Term, yield func(*index, *bucket) bool) {
 	position := s.indexPosition(t.Index)
 	if position < 0 {
 		return
 	}
-	buckets := s.indexes[position].buckets
+	x := s.indexes[position]
 
 	// Walk through whichever are fewer. An informer may have a small store for each of
 	// hundreds of namespaces, and each of them would otherwise look up all values.
-	if len(buckets) < len(t.Values) {
-		for value, bucket := range buckets {
-			if hasSorted(t.Values, value) && !yield(bucket.members) {
+	if len(x.buckets.elements) < len(t.Values) {
+		for value, b := range x.all {
+			if hasSorted(t.Values, value) && !yield(x, b) {
 				return
 			}
 		}
 		return
 	}
 	for _, value := range t.Values {
-		if bucket := buckets[value]; bucket != nil && !yield(bucket.members) {
+		if i := x.find(value); i != 0 && !yield(x, x.buckets.at(i)) {
 			return
 		}
 	}
 }
 
 // eachRecord iterates over the records of a term, or over all if that is nil.
-func (s *Store) eachRecord(t *Term, yield func(*record) bool) {
+func (s *Store) eachRecord(t *Term, yield func(recordID) bool) {
 	if t == nil {
-		maps.Values(s.records)(yield)
+		s.records.all(func(i recordID, _ *record) bool { return yield(i) })
 		return
 	}
-	s.eachBucket(t, func(members recordSet) bool {
-		for r := range members.all {
-			if !yield(r) {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// recordUnion holds the records that are in any of some sets.
-type recordUnion []recordSet
-
-func (u recordUnion) has(r *record) bool {
-	return slices.ContainsFunc(u, func(set recordSet) bool { return set.has(r) })
-}
-
-// recordsOf returns the records of a term, in which the caller will look for the
-// given number of candidates.
-func (s *Store) recordsOf(t *Term, candidates int) (buckets recordUnion) {
-	records := 0
-	s.eachBucket(t, func(members recordSet) bool {
-		buckets = append(buckets, members)
-		records += members.len()
-		return true
-	})
-
-	// Looking for thousands of candidates in each of thousands of buckets would take
-	// far longer than merging the buckets first.
-	const lookupsPerInsertion = 4
-	if candidates*len(buckets) <= lookupsPerInsertion*records {
-		return buckets
-	}
-	merged := make(map[*record]struct{}, records)
-	for _, members := range buckets {
-		for r := range members.all {
-			merged[r] = struct{}{}
-		}
-	}
-	return recordUnion{{many: merged}}
+	s.eachBucket(t, func(x *index, b *bucket) bool { return x.eachRecord(b, yield) })
 }
 
 // assumptionMatches reports whether an assumed object matches all terms. Their

@@ -97,24 +97,6 @@ func TestCount_looksUpNoMoreValuesThanThereAreBuckets(t *testing.T) {
 	}
 }
 
-// Each candidate is looked up in each set of the result.
-func TestRecordsOf_mergesBucketsOnlyIfThatSavesLookups(t *testing.T) {
-	s, _ := numbered(t, 1000)
-	for _, c := range []struct {
-		index                    string
-		values, candidates, sets int
-	}{
-		{index: "name", values: 1000, candidates: 1000, sets: 1},
-		{index: "name", values: 1000, candidates: 1, sets: 1000},
-		{index: "digit", values: 10, candidates: 100, sets: 10},
-		{index: "digit", values: 2, candidates: 200, sets: 2},
-	} {
-		if got := len(s.recordsOf(&Term{c.index, numbers(c.values)}, c.candidates)); got != c.sets {
-			t.Errorf("%+v: got %d sets", c, got)
-		}
-	}
-}
-
 // BenchmarkSelect_aheadOfTheWatch selects ten objects while all objects have a
 // write that the watch has not delivered. Both sizes should take the same time.
 func BenchmarkSelect_aheadOfTheWatch(b *testing.B) {

@@ -22,12 +22,11 @@ type Store struct {
 	version wire.Version
 	// records holds the objects from lists and watches. It changes only through
 	// the Writer, which may therefore read it without mu.
-	records map[watch.Key]*record
+	records recordTable
 	// overlay holds the results of writes, which readers see instead of the
 	// records.
 	overlay overlay
 
-	peak  int // largest len(records) since the map was made
 	bytes int // the total size of the objects in records
 
 	// indexes holds the indexes in a fixed order. The index values of an object,
@@ -44,26 +43,6 @@ type Store struct {
 	// periodBegan is when period last changed. Only the Writer uses it, so it
 	// needs no lock.
 	periodBegan time.Time
-}
-
-// record is the entry of one key in Store.records. The indexes point to records
-// and not to objects, so an update leaves them alone unless its values change.
-type record struct {
-	object *wire.Object // never nil
-
-	// round is the value of Writer.round when the object was last stored or
-	// listed. It lets a list find the objects that it lacks: see list.go.
-	round uint32
-
-	// mayBeOverlaid is set whenever the overlay hides or replaces object, and may
-	// stay set until the key is stored again. Tombstones are kept for long, so
-	// without it each list would have to look up all its keys in the overlay.
-	mayBeOverlaid bool
-
-	// buckets lists the index buckets that contain the record. They are added in
-	// the order of the indexes, and within an index in the order of their values.
-	// Only the Writer uses this field.
-	buckets *bucketList
 }
 
 // Options configure a Store. The zero value keeps no index.
@@ -83,7 +62,7 @@ type Options struct {
 
 // New returns an empty store and its Writer.
 func New(o Options) (*Store, *Writer) {
-	s := &Store{records: map[watch.Key]*record{}, passesPanics: o.PassesPanics}
+	s := &Store{passesPanics: o.PassesPanics}
 	s.overlay.isSameState = o.IsSameState
 	if o.IsSameState == nil {
 		s.overlay.isSameState = (*wire.Object).Equal

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 
@@ -148,7 +147,10 @@ func names(s *Store, index, value string) []string {
 // values returns the values under which an index has objects.
 func values(s *Store, index string) []string {
 	i := s.indexPosition(index)
-	all := slices.Collect(maps.Keys(s.indexes[i].buckets))
+	var all []string
+	for value := range s.indexes[i].all {
+		all = append(all, value)
+	}
 	for _, e := range s.overlay.entries {
 		if e.object != nil {
 			all = append(all, e.indexed[i]...)

@@ -16,7 +16,7 @@ import (
 // recordedObject returns the object of a key without regard to the overlay, or
 // nil.
 func (s *Store) recordedObject(k watch.Key) *wire.Object {
-	if r := s.records[k]; r != nil {
+	if r := s.records.get(k); r != nil {
 		return r.object
 	}
 	return nil
@@ -54,7 +54,7 @@ func (s *Store) isHidden(object *wire.Object) bool {
 
 // markOverlaid must be called when a key gets an assumption or a tombstone.
 func (s *Store) markOverlaid(k watch.Key) {
-	if r := s.records[k]; r != nil {
+	if r := s.records.get(k); r != nil {
 		r.mayBeOverlaid = s.isHidden(r.object)
 	}
 }
@@ -79,11 +79,11 @@ func (s *Store) visibleAssumptions(yield func(*assumption) bool) {
 
 // visibleCount returns the number of objects that readers see.
 func (s *Store) visibleCount() int {
-	n := len(s.records)
+	n := s.records.len()
 
 	// correct replaces the record of a key in n by what readers see of that key.
 	correct := func(k watch.Key) {
-		if s.records[k] != nil {
+		if s.records.get(k) != nil {
 			n--
 		}
 		if s.visibleObject(k) != nil {
