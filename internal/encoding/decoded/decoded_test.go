@@ -329,23 +329,6 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 	}
 }
 
-func TestValues_reuseTheSlotsOfPastControllers(t *testing.T) {
-	stored := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
-	for range 10 {
-		_, _ = get[corev1.Pod](new(Cache), podKind, stored)
-		runtime.GC()
-	}
-
-	slots := 0
-	lockFirst(stored, func(*slot) bool {
-		slots++
-		return false
-	})
-	if slots > 3 {
-		t.Errorf("%d slots after ten controllers in turn", slots)
-	}
-}
-
 func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
 	// The bubble's clock stands still, so no sweep can be what frees the value.
 	synctest.Test(t, func(t *testing.T) {

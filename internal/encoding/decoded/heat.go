@@ -73,6 +73,12 @@ func (h *heat) noteRead(listLength int, wasDecoded bool, at time.Time) (isHot bo
 	return isHot || h.decodings >= hotDecodings
 }
 
+// isRecent reports whether an earlier read could still help to make the object hot.
+func (h *heat) isRecent(at time.Time) bool {
+	now := uint32(at.Unix())
+	return now-h.lastLongList <= longListSeconds || now-h.firstDecoding <= hotSeconds
+}
+
 // noteKeptRead counts a read of a value that is kept.
 func (h *heat) noteKeptRead(listLength int) {
 	if listLength != NoList {
@@ -97,9 +103,7 @@ func (v *Values) PassOn(old, next *wire.Object) {
 	s := v.lockOrAddSlot(next)
 	s.kept = v.valueIn(s)
 	s.heat = inherited
-	s.mu.Unlock()
-
-	v.sweepLater(s)
+	v.unlockAndRegister(s)
 }
 
 // stopKeeping lets go of an object's value. It returns the object's heat, and
@@ -111,9 +115,24 @@ func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot bool) {
 	}
 	defer s.mu.Unlock()
 
-	wasHot = s.kept != nil
+	h, wasHot = s.heat, s.kept != nil
 	s.kept = nil
-	return s.heat, wasHot
+	s.heat = heat{}
+	return h, wasHot
+}
+
+// unlockAndRegister unlocks a slot. If that keeps its value or has heat, it makes sure that
+// the next sweep visits it.
+func (v *Values) unlockAndRegister(s *slot) {
+	mustRegister := !s.isRegistered && (s.kept != nil || s.heat != heat{})
+	if mustRegister {
+		s.isRegistered = true
+	}
+	s.mu.Unlock()
+
+	if mustRegister {
+		v.sweepLater(s)
+	}
 }
 
 // sweepLater registers slots for the next sweep, and schedules that sweep
@@ -132,22 +151,35 @@ func (v *Values) sweepLater(slots ...*slot) {
 }
 
 // sweep stops keeping the values that have been idle since the last sweep, and
-// registers the others for the next one. It runs on the goroutine of a timer.
-// If no value remains, no timer is left running.
+// forgets heat that is outdated. It registers the other slots for the next sweep.
+// It runs on the goroutine of a timer. If no slot remains, no timer is left running.
 func (v *Values) sweep() {
 	v.mu.Lock()
 	registered := v.toSweep
 	v.toSweep = nil
 	v.mu.Unlock()
 
-	var stillHot []*slot
+	var remaining []*slot
+	hotCount := int64(0)
+	now := time.Now()
 	for _, pointer := range registered {
-		if s := pointer.Value(); s != nil && s.coolDown() {
-			stillHot = append(stillHot, s)
+		s := pointer.Value()
+		if s == nil {
+			continue
+		}
+
+		isHot, isRegistered := s.coolDown(now)
+		if isHot {
+			hotCount++
+		}
+		if isRegistered {
+			remaining = append(remaining, s)
+		} else {
+			s.releaseIfUnused()
 		}
 	}
-	v.hotCount.Store(int64(len(stillHot)))
-	v.sweepLater(stillHot...)
+	v.hotCount.Store(hotCount)
+	v.sweepLater(remaining...)
 }
 
 // TakeHotCount returns the number of slots that the last sweep found to be hot,
@@ -164,19 +196,21 @@ func (v *Values) TakeHotCount() int {
 // coolDown is the work of a sweep for one slot. If the slot is idle, coolDown
 // drops its value. Otherwise it marks the slot as idle, so that the next sweep
 // drops the value unless a list returns it first.
-func (s *slot) coolDown() (isStillHot bool) {
+func (s *slot) coolDown(now time.Time) (isHot, isRegistered bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// PassOn takes the value from a slot, but leaves the slot registered.
-	wasReplaced := s.kept == nil
-	if wasReplaced || s.heat.isIdle {
-		s.kept = nil
-
-		// With its old counts, the very next read would make the object hot again.
-		s.heat = heat{}
-		return false
+	switch {
+	case s.kept != nil && !s.heat.isIdle:
+		s.heat.isIdle = true
+		return true, true
+	case s.kept == nil && s.heat.isRecent(now):
+		return false, true
 	}
-	s.heat.isIdle = true
-	return true
+
+	// With its old counts, the very next read would make the object hot again.
+	s.heat = heat{}
+	s.kept = nil
+	s.isRegistered = false
+	return false, false
 }

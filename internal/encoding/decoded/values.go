@@ -15,7 +15,7 @@ import (
 // Values lets the readers of stored objects share the decoded values of one
 // kind in one Go type.
 //
-// Each stored object has a slot with a weak pointer to its value. As long as
+// A decoded object has a slot with a weak pointer to its value. As long as
 // anybody holds the value, all readers get that same value. Once nobody does,
 // the garbage collector frees it, and the next reader decodes the object again.
 // The exception is a hot object, which is read so often that the slot keeps its
@@ -36,8 +36,8 @@ type Values struct {
 
 	// mu is taken before slot.mu. It also serializes lockOrAddSlot.
 	mu sync.Mutex
-	// toSweep lists the slots that the next sweep will visit, which include all
-	// that keep their value. A sweep is scheduled whenever it is not empty. Its
+	// toSweep lists the slots that the next sweep will visit, which are those
+	// that keep their value or have heat. A sweep is scheduled whenever it is not empty. Its
 	// pointers are weak, so the value of a replaced object can be freed without
 	// waiting for the sweep.
 	toSweep []weak.Pointer[slot]
@@ -48,36 +48,6 @@ func NewValues(pointerType reflect.Type) *Values {
 	v := &Values{pointerType: pointerType}
 	v.self = weak.Make(v)
 	return v
-}
-
-// slot is what one Values knows about one stored object. An object has a linked
-// list of slots (see wire.Object.Decoded), because controllers that share an
-// informer do not share their values.
-type slot struct {
-	next *slot // does not change once the slot is in the list
-
-	mu sync.Mutex
-	// owner is the Values that uses the slot. Once the owner has been freed,
-	// another Values may take the slot over.
-	owner weak.Pointer[Values]
-	slotState
-}
-
-// slotState is reset when a slot gets another owner.
-type slotState struct {
-	// value is the address of the decoded value, until that is freed or taken.
-	value weak.Pointer[byte]
-	// kept is the same value while the object is hot, and otherwise nil.
-	kept any
-	heat heat
-
-	// isShared is set once Read, Share or Peek has returned the value. Their
-	// callers may hold it for any time, so Take must not give it away. It is
-	// cleared when a new value is decoded.
-	isShared bool
-	// borrowers is the number of running calls of Borrow. Take must not give the
-	// value away while there are any.
-	borrowers int16
 }
 
 // DecodeFunc returns a new value for an object. Unless it fails, that must be a
@@ -94,29 +64,19 @@ func (v *Values) Read(object *wire.Object, listLength int, decode DecodeFunc) (a
 		return nil, err
 	}
 	s.isShared = true
-	becomesHot := s.noteRead(value, listLength, wasDecoded)
-	s.mu.Unlock()
-
-	// This takes v.mu, which must not be taken while a slot is locked.
-	if becomesHot {
-		v.sweepLater(s)
-	}
+	s.noteRead(value, listLength, wasDecoded)
+	v.unlockAndRegister(s)
 	return value, nil
 }
 
 // noteRead counts a read of a locked slot's value. If that makes the object hot,
-// it keeps the value and returns true.
-func (s *slot) noteRead(value any, listLength int, wasDecoded bool) (becomesHot bool) {
+// it keeps the value.
+func (s *slot) noteRead(value any, listLength int, wasDecoded bool) {
 	if s.kept != nil {
 		s.heat.noteKeptRead(listLength)
-		return false
-	}
-
-	becomesHot = s.heat.noteRead(listLength, wasDecoded, time.Now())
-	if becomesHot {
+	} else if s.heat.noteRead(listLength, wasDecoded, time.Now()) {
 		s.kept = value
 	}
-	return becomesHot
 }
 
 // Share is like Read for a handler or an index function. These see every
@@ -193,31 +153,31 @@ func (v *Values) Take(object *wire.Object) any {
 func (v *Values) lockWithValue(
 	object *wire.Object, decode DecodeFunc,
 ) (s *slot, value any, wasDecoded bool, err error) {
-	s = v.lockSlot(object)
-	if s == nil {
-		s = v.lockOrAddSlot(object)
-	}
-	if value := v.valueIn(s); value != nil {
-		return s, value, false, nil
+	if s := v.lockSlot(object); s != nil {
+		if value := v.valueIn(s); value != nil {
+			return s, value, false, nil
+		}
+		s.mu.Unlock()
 	}
 
 	// Decoding may call the user's code, so it runs without the lock. If
 	// several goroutines decode at once, the first to finish stores its value,
 	// and the others return that value instead of their own.
-	s.mu.Unlock()
 	value, err = decode(object)
 	if err != nil {
 		return nil, nil, false, err
 	}
-	s.mu.Lock()
+	s = v.lockOrAddSlot(object)
 	if first := v.valueIn(s); first != nil {
 		return s, first, false, nil
 	}
 
 	// Any earlier value was freed or taken, and nobody has seen this one yet. So
 	// it is not shared, even if the earlier one was.
-	s.value = weak.Make((*byte)(reflect.ValueOf(value).UnsafePointer()))
+	address := (*byte)(reflect.ValueOf(value).UnsafePointer())
+	s.value = weak.Make(address)
 	s.isShared = false
+	runtime.AddCleanup(address, releaseAfterCleanup, weak.Make(s))
 	return s, value, true, nil
 }
 
@@ -235,57 +195,4 @@ func (v *Values) valueIn(s *slot) any {
 	// values is known only at run time. So the slot holds a *byte, which is
 	// converted back here.
 	return reflect.NewAt(v.pointerType.Elem(), unsafe.Pointer(address)).Interface()
-}
-
-// lockSlot returns the locked slot of an object, or nil if it has none yet.
-func (v *Values) lockSlot(object *wire.Object) *slot {
-	return lockFirst(object, func(s *slot) bool { return s.owner == v.self })
-}
-
-// lockFirst locks and returns the first slot of an object that matches, or
-// returns nil. It calls matches with the slot locked.
-func lockFirst(object *wire.Object, matches func(*slot) bool) *slot {
-	s, _ := object.Decoded().Load().(*slot)
-	for ; s != nil; s = s.next {
-		s.mu.Lock()
-		if matches(s) {
-			return s
-		}
-		s.mu.Unlock()
-	}
-	return nil
-}
-
-// lockOrAddSlot is like lockSlot, but adds a slot that is missing.
-func (v *Values) lockOrAddSlot(object *wire.Object) *slot {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-
-	// Another goroutine may have added the slot since the caller looked.
-	if s := v.lockSlot(object); s != nil {
-		return s
-	}
-
-	// Reuse the slot of a Values that has been freed. An object may outlive
-	// many controllers, and its list would otherwise grow with each of them.
-	isAbandoned := func(s *slot) bool { return s.owner.Value() == nil }
-	if s := lockFirst(object, isAbandoned); s != nil {
-		s.owner = v.self
-		s.slotState = slotState{}
-		return s
-	}
-
-	// Push a new slot onto the list. That takes a compare-and-swap, because
-	// other Values may add their slots at the same time, and they do not hold
-	// v.mu.
-	s := &slot{owner: v.self}
-	s.mu.Lock()
-	list := object.Decoded()
-	for {
-		first := list.Load()
-		s.next, _ = first.(*slot)
-		if list.CompareAndSwap(first, s) {
-			return s
-		}
-	}
 }
