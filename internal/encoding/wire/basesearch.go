@@ -41,8 +41,16 @@ const (
 
 	// maxRetainedPerCopied limits the bytes that bases keep in memory for each
 	// byte that the patch copies from them.
-	maxRetainedPerCopied = 3
+	maxRetainedPerCopied = 4
+
+	// maxAllowance limits the result of allowance.
+	maxAllowance = 1 << 10
 )
+
+// allowance returns the bytes that an object of a size may keep in memory beyond 1.5 times
+// that size. Pods of unrelated applications share about a kilobyte of defaults, which is too
+// small a part of them to pay for a base otherwise.
+func allowance(size int) int { return min(size/2, maxAllowance) }
 
 // try makes a patch for a candidate, which may be nil. It accepts the patch if
 // the chain of bases is not too costly, and the patch is the best so far. It
@@ -55,11 +63,10 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 	}
 
 	// Before the work of encoding, rule out a chain that is too slow to read,
-	// or that alone breaks the promise of Compact to keep at most 1.5 times the
-	// object's size in memory.
+	// or that alone keeps more in memory than Compact promises.
 	size := len(s.raw)
 	chain := s.measureChain(base)
-	if chain.expanded > maxExpansion*size || chain.retained > size*3/2 {
+	if chain.expanded > maxExpansion*size || chain.retained > size*3/2+allowance(size) {
 		return false
 	}
 
@@ -68,10 +75,10 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 
 	// The bases stay in memory after their deletion, so they must be worth it.
 	// The first bound keeps the bases and the patch together within the
-	// promised 1.5 times. The second bound is needed because a patch may be
+	// promise. The second bound is needed because a patch may be
 	// short only because the object repeats itself, in which case it hardly
 	// uses its base.
-	maxRetained := min((size-cost)*3/2, maxRetainedPerCopied*s.encoder.fromBase)
+	maxRetained := min((size-cost)*3/2+allowance(size), maxRetainedPerCopied*s.encoder.fromBase)
 
 	// Earlier versions of this object that no other object uses would stay in
 	// memory only for this patch. So those versions and the patch together may
@@ -135,7 +142,7 @@ type chainSize struct {
 func (s *baseSearch) measureChain(base *Object) (chain chainSize) {
 	for ; base != nil; base = base.base {
 		chain.expanded += base.Size()
-		chain.retained += base.StoredSize() + len(base.labels.entries)
+		chain.retained += base.StoredSize() + base.labels.size()
 		if !base.usedByOthers && base.Key() == s.object.Key() {
 			chain.ownVersions += base.StoredSize()
 		}

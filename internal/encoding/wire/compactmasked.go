@@ -52,7 +52,7 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 	// copy of the first object for each sibling.
 	hasNewBase := o.base != nil && sibling != nil && sibling.base == nil
 	if sibling == nil || hasNewBase {
-		c.byLabels.add(o)
+		c.byLabels.add(o, asEntries(s.labels))
 		c.lastMasked = weak.Make(o)
 	}
 }
@@ -139,7 +139,7 @@ func (s *baseSearch) tryMasked(base *Object) bool {
 
 	s.encode(base)
 
-	// The base and the patch must stay within the 1.5 times that Compact
+	// The base and the patch must stay within what Compact
 	// promises, and the patch must make good use of the base.
 	maxRetained := min(size*3/2-len(s.patch), maxRetainedPerCopied*s.encoder.fromBase)
 	if base.StoredSize() > maxRetained {

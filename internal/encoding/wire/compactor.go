@@ -69,7 +69,7 @@ func (o *Object) isLongText() bool { return o.text && o.Size() >= longText }
 //
 // A base stays in memory as long as a patch refers to it, even if the store has
 // deleted it. To bound that cost, the stored bytes of the result and of all its
-// bases are at most 1.5 times the size of o.
+// bases are at most twice the size of o, and at most 1.5 times that size plus 1 KiB.
 func (c *Compactor) Compact(o, old *Object) *Object {
 	if o.IsCompact() {
 		return o.Clone()
@@ -91,16 +91,15 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	// Share the labels with the previous version or a sibling, if possible.
 	work.labels = o.appendEntries(work.labels[:0], metaLabels)
 	labels := asEntries(work.labels)
-	sibling := c.byLabels.get(labels)
-	result.labels = existingLabels(labels, old, sibling)
+	result.labels = c.existingLabels(labels, old)
 	hasNewLabels := result.labels == nil
 	if hasNewLabels {
-		result.labels = &Labels{entries: stringEntries(work.labels)} // a copy
+		result.labels = newLabels(labels)
 	}
 
 	search := baseSearch{scratch: work, object: result, raw: unsafeBytes(o.data)}
 	if o.masked {
-		c.compactMasked(&search, old, sibling)
+		c.compactMasked(&search, old, c.byLabels.get(labels))
 		return result
 	}
 
@@ -108,7 +107,7 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	// tried first, because finding any other base takes a sketch, a hash of the
 	// object's content that is costly to compute. For long text a patch costs more
 	// still, and equal labels say little about the content.
-	hasLikelyBase := search.try(old) || (!o.isLongText() && search.try(sibling))
+	hasLikelyBase := search.try(old) || (!o.isLongText() && search.try(c.byLabels.get(labels)))
 	if !hasLikelyBase {
 		c.searchBySketch(&search)
 	}
@@ -119,22 +118,20 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	// still share its Labels, and try its base instead.
 	if !hasLikelyBase || hasNewLabels {
 		result.mayBeBase = result.depth() < maxBases
-		c.byLabels.add(result)
+		c.byLabels.add(result, labels)
 	}
 
 	search.commit()
 	return result
 }
 
-// existingLabels returns a Labels with the given entries that old or sibling
-// already has, or nil. Both objects may be nil. The labels of sibling need no
-// comparison, because it was looked up by them.
-func existingLabels(entries stringEntries, old, sibling *Object) *Labels {
-	isCompacted := old != nil && old.labels != nil
-	switch {
-	case isCompacted && old.labels.entries == entries:
+// existingLabels returns a Labels with the given entries that old or a sibling
+// already has, or nil. old may be nil.
+func (c *Compactor) existingLabels(entries stringEntries, old *Object) *Labels {
+	if old != nil && old.labels != nil && old.labels.hasEntries(entries) {
 		return old.labels
-	case sibling != nil:
+	}
+	if sibling := c.byLabels.get(entries); sibling != nil {
 		return sibling.labels
 	}
 	return nil

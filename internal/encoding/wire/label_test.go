@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
+	"unique"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -188,7 +190,8 @@ func TestLabels_lookUpManyLabelsWithoutAScan(t *testing.T) {
 		labels.Has("first")
 
 		// Only a scan can find an entry that is added after the first lookup.
-		labels.entries += stringEntries(appendEntry(nil, "late", ""))
+		labels.names = unique.Make(labels.names.Value() + "\x04late")
+		labels.values += "\x00"
 		if labels.Get("l7") != "7" || labels.Has("late") {
 			t.Errorf("%d labels were scanned again, or l7 is not found", count)
 		}
@@ -201,7 +204,7 @@ func numberedLabels(count int) *Labels {
 	for n := range count {
 		entries = appendEntry(entries, fmt.Sprint("l", n), fmt.Sprint(n))
 	}
-	return &Labels{entries: stringEntries(entries)}
+	return newLabels(stringEntries(entries))
 }
 
 // The names are not sorted, and may repeat.
@@ -217,7 +220,7 @@ func TestLabels_agreeWithAMap(t *testing.T) {
 			entries = appendEntry(entries, name, byName[name])
 		}
 
-		labels := &Labels{entries: stringEntries(entries)}
+		labels := newLabels(stringEntries(entries))
 		for range 20 {
 			name := drawName()
 			want, exists := byName[name]
@@ -228,9 +231,23 @@ func TestLabels_agreeWithAMap(t *testing.T) {
 	}
 }
 
+func TestLabels_shareTheirNames(t *testing.T) {
+	name := strings.Repeat("n", 300)
+	before := heaptest.Live()
+	all := make([]*Labels, 1000)
+	for i := range all {
+		all[i] = newLabels(stringEntries(appendEntry(nil, name, fmt.Sprint(i))))
+	}
+
+	if each := (heaptest.Live() - before) / len(all); each > len(name)/2 {
+		t.Errorf("a label with a name of %d bytes takes %d", len(name), each)
+	}
+	runtime.KeepAlive(all)
+}
+
 // Nodes often have dozens of labels.
 func TestLabels_takeLittleMemoryForLookups(t *testing.T) {
-	for count, want := range map[int]int{maxScannedLabels: 0, 60: 300} {
+	for count, want := range map[int]int{maxScannedLabels: 0, 60: 540} {
 		all := make([]*Object, 1000)
 		for i := range all {
 			all[i] = &Object{labels: numberedLabels(count)}

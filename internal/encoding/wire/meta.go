@@ -50,8 +50,7 @@ type stringMap struct {
 }
 
 func (m *stringMap) lookup(name string) (string, bool) {
-	value, ok, _ := asEntries(m.entries).lookup(name)
-	return value, ok
+	return asEntries(m.entries).lookup(name)
 }
 
 // scanMetadata reads the metadata of an object into m. An object in the

@@ -128,13 +128,13 @@ type labelIndex struct {
 
 var hashSeed = maphash.MakeSeed()
 
-// add makes o the object for its labels.
-func (x *labelIndex) add(o *Object) {
+// add makes o the object for its labels, which have the given entries.
+func (x *labelIndex) add(o *Object, labels stringEntries) {
 	if len(x.objects) >= x.pruneAt {
 		x.prune()
 	}
 
-	x.objects[maphash.Comparable(hashSeed, o.labels.entries)] = weak.Make(o)
+	x.objects[maphash.Comparable(hashSeed, labels)] = weak.Make(o)
 }
 
 // prune drops the objects that were freed, and random others until the index is
@@ -155,7 +155,7 @@ func (x *labelIndex) prune() {
 func (x *labelIndex) get(labels stringEntries) *Object {
 	// Different labels may have the same hash.
 	o := x.objects[maphash.Comparable(hashSeed, labels)].Value()
-	if o != nil && o.labels.entries == labels {
+	if o != nil && o.labels.hasEntries(labels) {
 		return o
 	}
 	return nil

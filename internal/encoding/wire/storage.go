@@ -125,7 +125,9 @@ func (s *scratch) expand(o *Object) (begin int) {
 // compacted object. The object keeps these strings anyway, so its patch copies
 // them from the window instead of repeating them.
 func (o *Object) appendLabelsAndIdentity(window []byte) []byte {
-	return append(append(window, o.labels.entries...), o.identity...)
+	window = append(window, o.labels.names.Value()...)
+	window = append(window, o.labels.values...)
+	return append(window, o.identity...)
 }
 
 // setData stores a copy of the object's bytes or patch.
