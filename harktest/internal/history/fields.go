@@ -63,7 +63,7 @@ func (v *view) fieldsOfObject(version *object.Version) fieldValues {
 		return v.flattened[version]
 	}
 
-	fields := v.flatten(contentOf(version), keepKey)
+	fields := v.flatten(contentOf(version), unchanged)
 	fields.maskGeneration(version.Meta().GetGeneration())
 	v.flattened[version] = fields
 	return fields
@@ -115,16 +115,12 @@ func (f fieldValues) maskGeneration(generation int64) {
 	}
 }
 
-// A keyFunc returns the form in which a key of a map, or the name of a list item,
-// appears in a path. isRandom reports whether it has replaced random parts.
-type keyFunc func(key string) (name string, isRandom bool)
-
-// keepKey is the keyFunc that changes nothing.
-func keepKey(key string) (name string, isRandom bool) { return key, false }
+func unchanged(text string) string { return text }
 
 // flatten returns the fields of decoded JSON. It masks times, UIDs and random
-// names as v does, and passes each key through canonical.
-func (v *view) flatten(root any, canonical keyFunc) fieldValues {
+// names as v does, and passes each key of a map and each name of a list item
+// through canonical, which may replace random parts.
+func (v *view) flatten(root any, canonical func(key string) string) fieldValues {
 	f := flattener{clean: v.clean, canonical: canonical, fields: fieldValues{}}
 	f.walk("", root)
 	f.fields.sort()
@@ -134,7 +130,7 @@ func (v *view) flatten(root any, canonical keyFunc) fieldValues {
 // flattener holds the state of one call of flatten.
 type flattener struct {
 	clean     func(string) string // masks times, UIDs and the like in keys and values
-	canonical keyFunc
+	canonical func(key string) string
 
 	fields fieldValues // the result
 }
@@ -147,14 +143,16 @@ func (f *flattener) walk(path string, value any) {
 	case map[string]any:
 		for key, member := range value {
 			if key != ForeignAnnotation {
-				name, isRandom := f.canonical(f.clean(key))
-				f.walkEntry(strings.TrimPrefix(path+"."+name, "."), member, isRandom)
+				key = f.clean(key)
+				name := f.canonical(key)
+				f.walkEntry(strings.TrimPrefix(path+"."+name, "."), member, name != key)
 			}
 		}
 	case []any:
 		for _, item := range value {
-			name, isRandom := f.canonical(f.clean(nameOfItem(item)))
-			f.walkEntry(path+"["+name+"]", item, isRandom)
+			key := f.clean(nameOfItem(item))
+			name := f.canonical(key)
+			f.walkEntry(path+"["+name+"]", item, name != key)
 		}
 	case string:
 		f.fields.add(path, strconv.Quote(f.clean(value)))

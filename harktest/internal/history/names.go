@@ -28,21 +28,17 @@ var word = regexp.MustCompile(`[^-.:_/]+`)
 
 // vocabularyOf returns the words that all runs have in common, except times.
 func vocabularyOf(runs []*Run) vocabulary {
-	var common vocabulary // nil until the first run has been read
+	var namesOfRuns []keySet
 	for _, r := range runs {
-		own := vocabulary{}
-		for i := range r.Changes {
-			c := &r.Changes[i]
-			names := c.Key.Namespace + "/" + c.Key.Name + "/" + c.metadata().GetGenerateName()
-			for _, w := range word.FindAllString(names, -1) {
-				isCommonSoFar := common == nil || common[w]
-				if isCommonSoFar && !timestamp.MatchString(w) {
-					own[w] = true
-				}
-			}
+		names := keySet{}
+		for _, c := range r.Changes {
+			names[c.Key.String()+"/"+c.metadata().GetGenerateName()] = true
 		}
-		common = own
+		namesOfRuns = append(namesOfRuns, names)
 	}
+
+	common := commonWords(namesOfRuns)
+	maps.DeleteFunc(common, func(w string, _ bool) bool { return timestamp.MatchString(w) })
 	return common
 }
 

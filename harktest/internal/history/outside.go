@@ -40,9 +40,9 @@ func collectKeys(run *Run, names vocabulary) keySet {
 	v := newView(run, names, outsideKeys{})
 	for _, end := range run.Checkpoints {
 		// Only the walk is needed, not its result.
-		v.flatten(end.Outside, func(key string) (string, bool) {
+		v.flatten(end.Outside, func(key string) string {
 			keys[key] = true
-			return keepKey(key)
+			return key
 		})
 	}
 	return keys
@@ -90,14 +90,12 @@ func randomKeys(keysOfRuns []keySet, words vocabulary) map[string]bool {
 	return random
 }
 
-// canonical is the keyFunc for the state outside of the cluster. It replaces
-// the random words of a key by "*", if the result is one of the forms in
-// isRandom. It returns any other key unchanged, even if that key has unknown
-// words, so that a report can name it.
-func (k outsideKeys) canonical(key string) (name string, isRandom bool) {
-	name = k.words.canonical(key)
-	if name != key && k.isRandom[name] {
-		return name, true
+// canonical replaces the random words of a key by "*", if the result is one of
+// the forms in isRandom. It returns any other key unchanged, even if that key has
+// unknown words, so that a report can name it.
+func (k outsideKeys) canonical(key string) string {
+	if name := k.words.canonical(key); k.isRandom[name] {
+		return name
 	}
-	return key, false
+	return key
 }

@@ -117,7 +117,7 @@ func newView(r *Run, words vocabulary, keys outsideKeys) *view {
 		}
 	}
 	v := with(words.textCleaner(r))
-	v.verbatim = with(func(text string) string { return text })
+	v.verbatim = with(unchanged)
 	return v
 }
 

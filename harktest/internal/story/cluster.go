@@ -312,6 +312,17 @@ func getObject[T any](s *Story, ref Ref) *T {
 	return obj
 }
 
+// controlledBy returns the objects of the Go type T whose controller is owner,
+// in no particular order.
+func controlledBy[T metav1.Object](s *Story, owner metav1.Object) (objects []T) {
+	for dependent := range s.dependents[owner.GetUID()] {
+		if obj, ok := s.cluster.Get(dependent).(T); ok && metav1.IsControlledBy(obj, owner) {
+			objects = append(objects, obj)
+		}
+	}
+	return objects
+}
+
 // update is like cluster.Update, for an object of the Go type T. If the write
 // fails, it marks the object that is being reconciled for a retry, and returns
 // false.

@@ -164,18 +164,8 @@ func replicaSetName(deployment, hash string) string {
 // replicaSetsOf returns the replica sets that a deployment controls and that are
 // not being deleted, the lowest revision first.
 func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
-	var sets []*appsv1.ReplicaSet
-	for dependent := range s.dependents[d.UID] {
-		if dependent.Resource != replicaSetResource {
-			continue
-		}
-		set := getObject[appsv1.ReplicaSet](s, dependent)
-		isLive := set != nil && set.DeletionTimestamp == nil
-		if isLive && metav1.IsControlledBy(set, d) {
-			sets = append(sets, set)
-		}
-	}
-
+	sets := controlledBy[*appsv1.ReplicaSet](s, d)
+	sets = slices.DeleteFunc(sets, func(set *appsv1.ReplicaSet) bool { return set.DeletionTimestamp != nil })
 	slices.SortFunc(sets, func(a, b *appsv1.ReplicaSet) int {
 		return revisionOf(a) - revisionOf(b)
 	})
@@ -326,9 +316,8 @@ func (s *Story) reportDeploymentFailure(d *appsv1.Deployment, message string) {
 		failed.Status.ObservedGeneration = failed.Generation
 	})
 	if updated {
-		about := involvedObject{kind: deploymentKind, object: d}
-		const source = "deployment-controller"
-		s.recordEvent(about, corev1.EventTypeWarning, reasonCreateError, source, message)
+		source := corev1.EventSource{Component: "deployment-controller"}
+		s.recordEvent(deploymentKind, d, source, corev1.EventTypeWarning, reasonCreateError, message)
 	}
 }
 

@@ -14,38 +14,34 @@ import (
 // This file records the Kubernetes Events of the simulated controllers, which
 // kubectl describe shows. Repeated Events are not merged: each is a new object.
 
-// involvedObject is the object that an Event refers to.
-type involvedObject struct {
-	kind   schema.GroupVersionKind
-	object metav1.Object
-	host   string // the node to name as the source of the Event, or ""
-}
-
-// recordEvent creates an Event about an object. eventType is Normal or Warning,
-// and source is the reporting component, such as "kubelet".
-func (s *Story) recordEvent(about involvedObject, eventType, reason, source, message string) {
-	apiVersion, kind := about.kind.ToAPIVersionAndKind()
+// recordEvent creates an Event about an object of the kind gvk. eventType is
+// Normal or Warning.
+func (s *Story) recordEvent(
+	gvk schema.GroupVersionKind, about metav1.Object, source corev1.EventSource,
+	eventType, reason, message string,
+) {
+	apiVersion, kind := gvk.ToAPIVersionAndKind()
 	event := &corev1.Event{
 		ObjectMeta: metav1.ObjectMeta{
-			Name:      s.nextEventName(about.object.GetName()),
-			Namespace: about.object.GetNamespace(),
+			Name:      s.nextEventName(about.GetName()),
+			Namespace: about.GetNamespace(),
 		},
 		InvolvedObject: corev1.ObjectReference{
 			Kind:            kind,
 			APIVersion:      apiVersion,
-			Namespace:       about.object.GetNamespace(),
-			Name:            about.object.GetName(),
-			UID:             about.object.GetUID(),
-			ResourceVersion: about.object.GetResourceVersion(),
+			Namespace:       about.GetNamespace(),
+			Name:            about.GetName(),
+			UID:             about.GetUID(),
+			ResourceVersion: about.GetResourceVersion(),
 		},
 		Reason:              reason,
 		Message:             message,
 		Type:                eventType,
-		Source:              corev1.EventSource{Component: source, Host: about.host},
+		Source:              source,
 		FirstTimestamp:      now(),
 		LastTimestamp:       now(),
 		Count:               1,
-		ReportingController: source,
+		ReportingController: source.Component,
 	}
 
 	// Ignore the error: the namespace may be terminating, and a lost Event does no

@@ -79,10 +79,8 @@ func (s *Story) trackJobPods(job *batchv1.Job) (pods jobPods) {
 	if s.endedPods[job.UID] == nil {
 		s.endedPods[job.UID] = map[types.UID]*corev1.Pod{}
 	}
-	for dependent := range s.dependents[job.UID] {
-		switch pod := getObject[corev1.Pod](s, dependent); {
-		case pod == nil || !metav1.IsControlledBy(pod, job):
-			// The dependent is not one of the job's pods.
+	for _, pod := range controlledBy[*corev1.Pod](s, job) {
+		switch {
 		case hasEnded(pod):
 			s.endedPods[job.UID][pod.UID] = pod
 		case isActive(pod):

@@ -224,7 +224,7 @@ func compareByCreation(a, b *corev1.Pod) int {
 }
 
 // recordPodEvent records an Event about a pod. kubectl describe shows it.
-func (s *Story) recordPodEvent(pod *corev1.Pod, reason, source, message string) {
-	about := involvedObject{kind: podKind, object: pod, host: pod.Spec.NodeName}
-	s.recordEvent(about, corev1.EventTypeNormal, reason, source, message)
+func (s *Story) recordPodEvent(pod *corev1.Pod, reason, component, message string) {
+	source := corev1.EventSource{Component: component, Host: pod.Spec.NodeName}
+	s.recordEvent(podKind, pod, source, corev1.EventTypeNormal, reason, message)
 }

@@ -6,7 +6,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // This file simulates the replica set controller. Unlike the real one, it finds
@@ -40,20 +39,8 @@ func (s *Story) reconcileReplicaSet(ref Ref) time.Duration {
 // which to delete them: unready pods before ready ones, and then the newest
 // first.
 func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
-	var pods []*corev1.Pod
-	for dependent := range s.dependents[set.UID] {
-		if dependent.Resource != podResource {
-			continue
-		}
-		pod := getObject[corev1.Pod](s, dependent)
-		if pod == nil || !isActive(pod) {
-			continue
-		}
-		if metav1.IsControlledBy(pod, set) {
-			pods = append(pods, pod)
-		}
-	}
-
+	pods := controlledBy[*corev1.Pod](s, set)
+	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return !isActive(pod) })
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int {
 		switch {
 		case isReady(a) && !isReady(b):

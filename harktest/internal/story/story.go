@@ -131,9 +131,7 @@ func (s *Story) waitForWork(ctx context.Context, wake <-chan struct{}) bool {
 	// With an empty queue, due stays nil and is never ready.
 	var due <-chan time.Time
 	if at := s.queue.nextDue(); !at.IsZero() {
-		timer := time.NewTimer(time.Until(at))
-		defer timer.Stop()
-		due = timer.C
+		due = time.After(time.Until(at))
 	}
 
 	select {
