@@ -16,18 +16,9 @@ import (
 // Lookup returns the value at a path such as "spec.replicas", and whether it
 // exists. The path may begin with a dot, and cannot index arrays.
 func Lookup(object map[string]any, path string) (any, bool) {
-	var value any = object
-	for _, name := range strings.Split(strings.TrimPrefix(path, "."), ".") {
-		fields, ok := value.(map[string]any)
-		if !ok {
-			return nil, false
-		}
-		value, ok = fields[name]
-		if !ok {
-			return nil, false
-		}
-	}
-	return value, true
+	names := strings.Split(strings.TrimPrefix(path, "."), ".")
+	value, found, _ := unstructured.NestedFieldNoCopy(object, names...) // not found after an error
+	return value, found
 }
 
 // FormatValue returns a decoded JSON value as text: a string without quotes,

@@ -86,12 +86,12 @@ type Scale struct {
 
 // Column is an additionalPrinterColumn of a CustomResourceDefinition.
 type Column struct {
-	Name        string
-	Type        string
-	Format      string
-	Description string
-	JSONPath    string
-	Priority    int32
+	Name        string `json:"name"`
+	Type        string `json:"type"`
+	Format      string `json:"format"`
+	Description string `json:"description"`
+	JSONPath    string `json:"jsonPath"`
+	Priority    int32  `json:"priority"`
 }
 
 // Resource returns group and plural, for error messages.

@@ -15,12 +15,13 @@ import (
 // still hold the original. copyOf runs under the store's lock.
 func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	fresh := s.renumberedCopy(start, copyOf)
 
 	// The old tables get no more events, so all who wait on them must be woken.
-	toWake := []waiters{s.waiters.detach()}
+	s.waiters.wake()
 	for _, t := range s.tables {
-		toWake = append(toWake, t.waiters.detach())
+		t.waiters.wake()
 	}
 
 	// The new epoch is what makes the existing cursors fail.
@@ -28,12 +29,6 @@ func (s *Store[V]) SimulateRestore(start uint64, copyOf func(V) V) {
 	s.version = fresh.version
 	s.compacted = fresh.version
 	s.epoch++
-	s.mu.Unlock()
-
-	// The waiters will need the lock, so they are woken after its release.
-	for _, w := range toWake {
-		w.wake()
-	}
 }
 
 // renumberedCopy returns a store with the same objects, under the versions that

@@ -112,13 +112,7 @@ func (c Change[V]) eventType() EventType {
 // deletes a key that does not exist.
 func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	s.mu.Lock()
-	var tableWaiters, storeWaiters waiters
-	defer func() {
-		// The waiters will need the lock, so release it before waking them.
-		s.mu.Unlock()
-		tableWaiters.wake()
-		storeWaiters.wake()
-	}()
+	defer s.mu.Unlock()
 
 	t := s.ensureTable(c.Resource)
 	prev := Snapshot[V]{root: t.root}.Get(c.Key)
@@ -132,8 +126,8 @@ func (s *Store[V]) Commit(c Change[V]) (*Record[V], error) {
 	record := &Record[V]{Key: c.Key, Version: s.version, Value: c.Value}
 	t.apply(Event[V]{Type: c.eventType(), Prev: prev, Current: record})
 
-	tableWaiters = t.waiters.detach()
-	storeWaiters = s.waiters.detach()
+	t.waiters.wake()
+	s.waiters.wake()
 	return record, nil
 }
 
@@ -253,7 +247,7 @@ func (s *Store[V]) Compact(version uint64) {
 }
 
 // waiters stands for the goroutines that wait for a change. They share one
-// channel, which is nil while nobody waits. join and detach require the store's
+// channel, which is nil while nobody waits. join and wake require the store's
 // lock, held for writing.
 type waiters struct{ ch chan struct{} }
 
@@ -265,16 +259,10 @@ func (w *waiters) join() <-chan struct{} {
 	return w.ch
 }
 
-// detach removes and returns the current waiters. The caller must wake them.
-func (w *waiters) detach() waiters {
-	detached := *w
-	w.ch = nil
-	return detached
-}
-
-// wake wakes detached waiters, if there are any.
+// wake wakes the current waiters, if there are any.
 func (w *waiters) wake() {
 	if w.ch != nil {
 		close(w.ch)
+		w.ch = nil
 	}
 }

@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -264,11 +265,12 @@ func checkCustomResourceGVK(body []byte, mediaType string, want schema.GroupVers
 // version than its URL.
 func checkKind(actual, want schema.GroupVersionKind) error {
 	if actual.Kind != want.Kind || actual.Group != want.Group {
+		group, _, _ := strings.Cut(want.Group, ".")
 		return apierrors.NewBadRequest(fmt.Sprintf(
 			"%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): "+
 				"unknown conversion",
 			actual.Kind, actual.Version, want.Kind, actual.Version, actual.Kind,
-			conversionErrorGroupName(want.Group), want.Kind))
+			cmp.Or(group, "core"), want.Kind))
 	}
 	if actual.Version != want.Version {
 		return apierrors.NewBadRequest(fmt.Sprintf(
@@ -276,16 +278,6 @@ func checkKind(actual, want schema.GroupVersionKind) error {
 			actual.GroupVersion(), want.GroupVersion()))
 	}
 	return nil
-}
-
-// conversionErrorGroupName returns the name of a group in the API's conversion
-// errors.
-func conversionErrorGroupName(group string) string {
-	if group == "" {
-		return "core"
-	}
-	name, _, _ := strings.Cut(group, ".")
-	return name
 }
 
 // excerptLength is how many bytes of a body an error message shows.

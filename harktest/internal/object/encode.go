@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -92,23 +93,7 @@ func AppendEnvelopeHeader(dst []byte, gvk schema.GroupVersionKind, size int) []b
 // request for PartialObjectMetadata. The result shares its maps and slices with
 // m.
 func PartialMetadata(m metav1.Object) *metav1.PartialObjectMetadata {
-	return &metav1.PartialObjectMetadata{
-		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:                       m.GetName(),
-			GenerateName:               m.GetGenerateName(),
-			Namespace:                  m.GetNamespace(),
-			UID:                        m.GetUID(),
-			ResourceVersion:            m.GetResourceVersion(),
-			Generation:                 m.GetGeneration(),
-			CreationTimestamp:          m.GetCreationTimestamp(),
-			DeletionTimestamp:          m.GetDeletionTimestamp(),
-			DeletionGracePeriodSeconds: m.GetDeletionGracePeriodSeconds(),
-			Labels:                     m.GetLabels(),
-			Annotations:                m.GetAnnotations(),
-			OwnerReferences:            m.GetOwnerReferences(),
-			Finalizers:                 m.GetFinalizers(),
-			ManagedFields:              m.GetManagedFields(),
-		},
-	}
+	partial := meta.AsPartialObjectMetadata(m)
+	partial.TypeMeta = metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "PartialObjectMetadata"}
+	return partial
 }

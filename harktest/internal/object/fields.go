@@ -3,7 +3,6 @@ package object
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -19,71 +18,36 @@ import (
 
 // This file supports field selectors, such as "spec.nodeName=node-1". A
 // selector cannot name an arbitrary path in an object, because the API offers
-// only a fixed set of fields for each kind. To add a field, list it in
-// builtinFields, and set its value in fieldValues.
-
-// builtinFields lists the selectable fields of the built-in kinds, other than name
-// and namespace. Its keys are results of Kind.StorageName.
-var builtinFields = map[string][]string{
-	"pods": {
-		"spec.nodeName",
-		"spec.restartPolicy",
-		"spec.schedulerName",
-		"spec.serviceAccountName",
-		"spec.hostNetwork",
-		"spec.host",
-		"status.phase",
-		"status.podIP",
-		"status.podIPs",
-		"status.nominatedNodeName",
-	},
-	"nodes":                  {"spec.unschedulable"},
-	"replicationcontrollers": {"status.replicas"},
-	"namespaces":             {"status.phase"},
-	"secrets":                {"type"},
-	"services":               {"spec.clusterIP", "spec.type"},
-	"events": {
-		"involvedObject.kind",
-		"involvedObject.namespace",
-		"involvedObject.name",
-		"involvedObject.uid",
-		"involvedObject.apiVersion",
-		"involvedObject.resourceVersion",
-		"involvedObject.fieldPath",
-		"reason",
-		"reportingComponent",
-		"source",
-		"type",
-	},
-	"jobs.batch": {"status.successful"},
-	"certificatesigningrequests.certificates.k8s.io": {"spec.signerName"},
-}
+// only a fixed set of fields for each kind. fieldValues defines them.
 
 // FieldName returns the key in Version.Fields for a field that a selector
-// names, and whether the kind supports that field. A custom resource supports
-// the selectable fields of its storage version, because Version.Fields is
-// computed from the stored object.
+// names, and whether the kind supports that field.
 func FieldName(k *kind.Kind, name string) (string, bool) {
-	switch {
-	case name == "metadata.name", name == "metadata.namespace" && k.Namespaced:
-		return name, true
-	case k.StorageName() == "pods" && name == "spec.host":
+	if k.StorageName() == "pods" && name == "spec.host" {
 		// The API keeps this alias for old clients.
 		return "spec.nodeName", true
 	}
+	return name, emptyFields(k).Has(name)
+}
 
-	isSupported := slices.Contains(builtinFields[k.StorageName()], name) ||
-		slices.Contains(k.StorageKind().SelectableFields, name)
-	return name, isSupported
+// emptyFields returns the fields of an empty object. A custom resource has those
+// of its storage version, because Version.Fields is computed from the stored
+// object.
+func emptyFields(k *kind.Kind) fields.Set {
+	return New(k.StorageKind(), k.StorageKind().New()).Fields()
 }
 
 // UnknownFieldError returns the error for a field that FieldName rejects. As on
 // a real server, its wording depends on the kind.
 func UnknownFieldError(k *kind.Kind, name string) error {
+	own := emptyFields(k)
+	delete(own, "metadata.name")
+	delete(own, "metadata.namespace")
+
 	switch {
 	case k.StorageName() == "jobs.batch":
 		return fmt.Errorf("field label %q not supported for Job", name)
-	case k.Custom || builtinFields[k.StorageName()] != nil:
+	case k.Custom || len(own) > 0:
 		return fmt.Errorf("field label not supported: %s", name)
 	}
 	return fmt.Errorf(
@@ -91,7 +55,7 @@ func UnknownFieldError(k *kind.Kind, name string) error {
 }
 
 // fieldValues returns the values that field selectors are matched against. It
-// must set every key that FieldName can return for a supported field.
+// must set the same keys for all objects of a kind.
 func fieldValues(k *kind.Kind, obj runtime.Object, m metav1.Object) fields.Set {
 	set := fields.Set{"metadata.name": m.GetName()}
 	if k.Namespaced {
@@ -155,10 +119,7 @@ func addEventFields(set fields.Set, e *corev1.Event) {
 // selectable. A field that the object lacks has the empty value.
 func addCustomFields(set fields.Set, k *kind.Kind, u *unstructured.Unstructured) {
 	for _, path := range k.SelectableFields {
-		if value, found := kind.Lookup(u.Object, path); found {
-			set[path] = kind.FormatValue(value)
-		} else {
-			set[path] = ""
-		}
+		value, _ := kind.Lookup(u.Object, path)
+		set[path] = kind.FormatValue(value)
 	}
 }

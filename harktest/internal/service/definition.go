@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/gocampus/hark/harktest/internal/kind"
 )
 
 // This file parses CustomResourceDefinitions, which the code calls definitions
@@ -77,15 +79,8 @@ type definitionVersion struct {
 			LabelSelectorPath  string `json:"labelSelectorPath"`
 		} `json:"scale"`
 	} `json:"subresources"`
-	AdditionalPrinterColumns []struct {
-		Name        string `json:"name"`
-		Type        string `json:"type"`
-		Format      string `json:"format"`
-		Description string `json:"description"`
-		JSONPath    string `json:"jsonPath"`
-		Priority    int32  `json:"priority"`
-	} `json:"additionalPrinterColumns"`
-	SelectableFields []struct {
+	AdditionalPrinterColumns []kind.Column `json:"additionalPrinterColumns"`
+	SelectableFields         []struct {
 		JSONPath string `json:"jsonPath"`
 	} `json:"selectableFields"`
 }

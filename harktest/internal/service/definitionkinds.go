@@ -71,6 +71,7 @@ func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 		Definition: d.Metadata.UID,
 		Unserved:   !v.Served,
 		Warning:    d.deprecationWarning(v),
+		Columns:    v.AdditionalPrinterColumns,
 		Schema:     runtime.DeepCopyJSON(v.Schema.OpenAPIV3Schema),
 	}
 
@@ -81,16 +82,6 @@ func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 			Status:   trim(scale.StatusReplicasPath),
 			Selector: trim(scale.LabelSelectorPath),
 		}
-	}
-	for _, c := range v.AdditionalPrinterColumns {
-		k.Columns = append(k.Columns, kind.Column{
-			Name:        c.Name,
-			Type:        c.Type,
-			Format:      c.Format,
-			Description: c.Description,
-			JSONPath:    c.JSONPath,
-			Priority:    c.Priority,
-		})
 	}
 	for _, f := range v.SelectableFields {
 		k.SelectableFields = append(k.SelectableFields, strings.TrimPrefix(f.JSONPath, "."))
