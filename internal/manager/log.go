@@ -21,22 +21,10 @@ import (
 // what its core reports. The core is the controller.Controller that owns the
 // queue and the workers.
 
-// controllerLogger is the logger of a controller. Reconciles read it without a
-// lock, so it is replaced, never modified.
-type controllerLogger struct {
-	named *slog.Logger // with the name of the controller
-
-	// isDefault is set if neither hark.ManagerOptions.Logger nor the context of Run
-	// has a logger.
-	isDefault bool
-}
-
 // setLogger makes the controller use a logger. nil means the default.
 func (c *Controller) setLogger(logger *slog.Logger) {
-	c.cache.logger.Store(&controllerLogger{
-		named:     logs.Adapt(logger).With("controller", c.name),
-		isDefault: logger == nil,
-	})
+	c.cache.logger.Store(logs.Adapt(logger).With("controller", c.name))
+	c.hasDefaultLogger = logger == nil
 }
 
 func (c *Controller) log() *slog.Logger { return c.cache.Logger() }
@@ -45,11 +33,10 @@ func (c *Controller) log() *slog.Logger { return c.cache.Logger() }
 // If the program has set no logger, that is klog's own, so that klog's flags
 // still apply.
 func (c *Controller) withKeyLogger(ctx context.Context, key watch.Key) context.Context {
-	l := c.cache.logger.Load()
-	if l.isDefault {
+	if c.hasDefaultLogger {
 		return klog.NewContext(ctx, klog.Background().WithValues("controller", c.name, "key", key))
 	}
-	return logs.NewContext(ctx, l.named.With("key", key))
+	return logs.NewContext(ctx, c.log().With("key", key))
 }
 
 // Logger returns the controller's logger, which in a reconcile also names the
@@ -59,7 +46,7 @@ func (c *Cache) Logger() *slog.Logger {
 		return slog.Default()
 	}
 
-	named := c.logger.Load().named
+	named := c.logger.Load()
 	if c.reconcile == nil {
 		return named
 	}

@@ -55,7 +55,7 @@ func (c *Cache) checkIgnoredRefusal(key watch.Key) error {
 	}
 
 	warn := func() {
-		c.logger.Load().named.Warn("work has ignored the error of a read, and counts as done, "+
+		c.logger.Load().Warn("work has ignored the error of a read, and counts as done, "+
 			"because the cache has not answered for five minutes",
 			"key", key, "reason", refusal, "hint", "return the error, unless your code has a fallback")
 	}
