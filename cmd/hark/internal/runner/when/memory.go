@@ -32,6 +32,18 @@ const budgetVariable = "@budget"
 type budget struct {
 	used        int64
 	loopResults map[int64]int64 // see sizeOfSum
+	sizes       sizeCache
+}
+
+func newBudget() *budget {
+	return &budget{loopResults: map[int64]int64{}, sizes: sizeCache{known: map[any]uint32{}}}
+}
+
+// budgetOf returns the budget of an evaluation. There is none while Compile evaluates constants.
+func budgetOf(frame *interpreter.ExecutionFrame) (_ *budget, exists bool) {
+	variable, _ := frame.ResolveName(budgetVariable)
+	b, exists := variable.(*budget)
+	return b, exists
 }
 
 // resultSizes holds the functions whose result can be far larger than the memory of
@@ -87,8 +99,7 @@ func (c countedCall) Exec(frame *interpreter.ExecutionFrame) ref.Val {
 		return result
 	}
 
-	variable, _ := frame.ResolveName(budgetVariable)
-	b, hasBudget := variable.(*budget)
+	b, hasBudget := budgetOf(frame)
 	list, isList := result.(traits.Lister)
 	switch {
 	case !hasBudget:

@@ -43,7 +43,7 @@ func (c nestingCheck) Eval(variables interpreter.Activation) ref.Val {
 // Exec implements interpreter.InterpretableV2.
 func (c nestingCheck) Exec(frame *interpreter.ExecutionFrame) ref.Val {
 	result := c.InterpretableV2.Exec(frame)
-	if nestedSize(result) > MaxBytes {
+	if b, exists := budgetOf(frame); exists && b.sizes.nestedSize(result) > MaxBytes {
 		return types.WrapErr(ErrTooLarge)
 	}
 	return result
@@ -54,13 +54,13 @@ func (c nestingCheck) Exec(frame *interpreter.ExecutionFrame) ref.Val {
 // whose size b keeps, so that it need not be walked in each turn.
 func (b *budget) sizeOfSum(call int64, sum traits.Lister) int64 {
 	if _, isOfLoop := sum.(traits.MutableLister); !isOfLoop {
-		return nestedSize(sum)
+		return b.sizes.nestedSize(sum)
 	}
 
 	length, _ := sum.Size().(types.Int)
 	if length <= 1 {
 		b.loopResults[call] = 0
 	}
-	b.loopResults[call] += nestedSize(sum.Get(length - 1))
+	b.loopResults[call] += b.sizes.nestedSize(sum.Get(length - 1))
 	return b.loopResults[call]
 }

@@ -162,7 +162,7 @@ func (e *Expr) evaluate(variables map[string]any) (ref.Val, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxTime)
 	defer cancel()
 
-	variables[budgetVariable] = &budget{loopResults: map[int64]int64{}}
+	variables[budgetVariable] = newBudget()
 	value, _, err := e.program.ContextEval(ctx, variables)
 	if errors.Is(err, ErrTooLarge) {
 		return nil, ErrTooLarge

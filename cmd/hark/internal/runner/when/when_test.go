@@ -2,6 +2,7 @@ package when
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -225,6 +226,32 @@ func TestMatch_limitsTheValuesThatItBuilds(t *testing.T) {
 		matched, err := e.Match(object, nil)
 		if matched == isRefused || (isRefused && !strings.Contains(err.Error(), "64 MiB")) {
 			t.Errorf("%.80s: %t, %v; want a refusal: %t", text, matched, err, isRefused)
+		}
+	}
+}
+
+func TestMatch_measuresALargePartOfTheObjectOnlyOnce(t *testing.T) {
+	data := map[string]any{}
+	var list []any
+	for i := range 2000 {
+		data[strconv.Itoa(i)] = "value"
+		list = append(list, map[string]any{"name": "a", "image": "b"})
+	}
+	object := map[string]any{"data": data, "list": list}
+
+	// Measuring it in each turn of these loops would exceed the time limit.
+	for _, text := range []string{
+		"object.data.all(k, [object, old].all(o, k in o.data))",
+		"object.data.all(k, {'both': [object.?data, old.?data], 'key': k}.size() == 2)",
+		"object.list.all(v, (object.list + old.list + [v])[0] == v)",
+		"object.list.all(v, [v].map(w, old)[0].list[0] == v)",
+	} {
+		expr, err := Compile(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if matched, err := expr.Match(object, object); !matched || err != nil {
+			t.Errorf("%s = %v, %v; want true", text, matched, err)
 		}
 	}
 }
