@@ -131,23 +131,23 @@ func (v *Values) unlockAndRegister(s *slot) {
 	s.mu.Unlock()
 
 	if mustRegister {
-		v.sweepLater(s)
+		v.sweepLater(weak.Make(s))
 	}
 }
 
 // sweepLater registers slots for the next sweep, and schedules that sweep
 // unless it is already due. A slot holds the value and the heat of one object.
 // The caller must not have a slot locked, because v.mu is taken before slot.mu.
-func (v *Values) sweepLater(slots ...*slot) {
+//
+// Each decoding needs v.mu. So the caller makes the weak pointers, which is slow.
+func (v *Values) sweepLater(slots ...weak.Pointer[slot]) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 
 	if len(v.toSweep) == 0 && len(slots) > 0 {
 		time.AfterFunc(sweepInterval, v.sweep)
 	}
-	for _, s := range slots {
-		v.toSweep = append(v.toSweep, weak.Make(s))
-	}
+	v.toSweep = append(v.toSweep, slots...)
 }
 
 // sweep stops keeping the values that have been idle since the last sweep, and
@@ -159,7 +159,7 @@ func (v *Values) sweep() {
 	v.toSweep = nil
 	v.mu.Unlock()
 
-	var remaining []*slot
+	remaining := registered[:0]
 	hotCount := int64(0)
 	now := time.Now()
 	for _, pointer := range registered {
@@ -173,7 +173,7 @@ func (v *Values) sweep() {
 			hotCount++
 		}
 		if isRegistered {
-			remaining = append(remaining, s)
+			remaining = append(remaining, pointer)
 		} else {
 			s.releaseIfUnused()
 		}
