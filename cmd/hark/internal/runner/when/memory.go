@@ -29,22 +29,7 @@ var ErrTooLarge = fmt.Errorf("operation cancelled: its values are too large; the
 const budgetVariable = "@budget"
 
 // budget counts the bytes that an evaluation has built.
-type budget struct {
-	used        int64
-	loopResults map[int64]int64 // see sizeOfSum
-	sizes       sizeCache
-}
-
-func newBudget() *budget {
-	return &budget{loopResults: map[int64]int64{}, sizes: sizeCache{known: map[any]uint32{}}}
-}
-
-// budgetOf returns the budget of an evaluation. There is none while Compile evaluates constants.
-func budgetOf(frame *interpreter.ExecutionFrame) (_ *budget, exists bool) {
-	variable, _ := frame.ResolveName(budgetVariable)
-	b, exists := variable.(*budget)
-	return b, exists
-}
+type budget struct{ used int64 }
 
 // resultSizes holds the functions whose result can be far larger than the memory of
 // their arguments, each with an estimate of that result in bytes. For these, a check
@@ -61,6 +46,8 @@ var resultSizes = map[string]func(args []ref.Val) int64{
 		}
 		return size
 	},
+	"format":  func(args []ref.Val) int64 { return nestedSize(args[1]) },
+	"flatten": func(args []ref.Val) int64 { return nestedSize(args[0]) },
 }
 
 // limitMemory returns a decorator that makes each call obey MaxBytes.
@@ -99,16 +86,12 @@ func (c countedCall) Exec(frame *interpreter.ExecutionFrame) ref.Val {
 		return result
 	}
 
-	b, hasBudget := budgetOf(frame)
-	list, isList := result.(traits.Lister)
-	switch {
-	case !hasBudget:
-		// Compile is evaluating constants.
-	case isList && c.Function() == operators.Add:
-		// The sum of two lists copies nothing, and map() makes one for each element. So
-		// it is not charged, but has a limit of its own: see limitNesting.
-		size = b.sizeOfSum(c.ID(), list)
-	default:
+	// The sum of two lists copies nothing, and map() makes one for each element. There
+	// is no budget while Compile evaluates constants.
+	_, isList := result.(traits.Lister)
+	isShared := isList && c.Function() == operators.Add
+	variable, _ := frame.ResolveName(budgetVariable)
+	if b, ok := variable.(*budget); ok && !isShared {
 		b.used += size
 		size = b.used
 	}
@@ -148,17 +131,15 @@ func countMatches(args []ref.Val, limitAt int) int64 {
 	return count
 }
 
-// nestedSizes counts in units of elementBytes. It gives up, with a huge result, on a value
-// that no object could hold. Lists and maps remember their sizes, so there must be no
-// second calculator.
+// nestedSizes gives up, with a huge result, on a value that no object could hold.
 var nestedSizes = types.NewSizeCalculator(
-	types.SizeCalculatorStringUnitLength(elementBytes),
-	types.SizeCalculatorMaxDepth(20_000),
+	types.SizeCalculatorStringUnitLength(1),
+	types.SizeCalculatorMaxDepth(100),
 	types.SizeCalculatorMaxTraversal(MaxBytes/elementBytes),
 )
 
-// nestedSize returns about the bytes of a value with all that it contains. A
+// nestedSize returns the elements and bytes of a value with all that it contains. A
 // part that occurs several times counts each time.
 func nestedSize(value ref.Val) int64 {
-	return int64(nestedSizes.ApproximateAggregateSize(value).Size) * elementBytes
+	return int64(nestedSizes.ApproximateAggregateSize(value).Size)
 }

@@ -120,7 +120,6 @@ func Compile(text string) (*Expr, error) {
 		cel.InterruptCheckFrequency(1), // check maxTime in each turn of a loop
 		cel.CustomDecoratorV2(limitProducts(env)),
 		cel.CustomDecoratorV2(limitMemory(env)),
-		cel.CustomDecoratorV2(limitNesting),
 		cel.EvalOptions(cel.OptOptimize),
 	)
 	if err != nil {
@@ -162,7 +161,7 @@ func (e *Expr) evaluate(variables map[string]any) (ref.Val, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxTime)
 	defer cancel()
 
-	variables[budgetVariable] = newBudget()
+	variables[budgetVariable] = &budget{}
 	value, _, err := e.program.ContextEval(ctx, variables)
 	if errors.Is(err, ErrTooLarge) {
 		return nil, ErrTooLarge

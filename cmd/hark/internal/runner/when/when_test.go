@@ -2,7 +2,6 @@ package when
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -200,14 +199,6 @@ func TestMatch_limitsTheValuesThatItBuilds(t *testing.T) {
 		"object.list.map(v, v + v).join(',').size() > 0":               false,
 		"object.text.replace('a', '" + thousand + "', 1) != ''":        false,
 		"'%s'.format([object]) != '' && [object.list].flatten() != []": false,
-		repeated("1", "[v, v, v]", 5) + ".all(v, v == v)":              false,
-		"object.list.all(v, v in [object.text, v])":                    false,
-
-		repeated("1", "[v, v, v]", 24) + ".all(v, v == v)":                true,
-		repeated("dyn(1)", "{'a': v, 'b': v}", 40) + ".all(v, v == v)":    true,
-		repeated("dyn(1)", "[1, 2, 3].map(i, v)", 24) + ".all(v, v == v)": true,
-		repeated("dyn(1)", "optional.of([v, v])", 40) + ".all(v, v == v)": true,
-		repeated("[object.list]", "v + v", 20) + ".all(v, v == v)":        true,
 
 		repeated("object.text", "v + v", 7) + ".size() > 0":            true,
 		repeated("bytes(object.text)", "v + v", 7) + ".size() > 0":     true,
@@ -226,32 +217,6 @@ func TestMatch_limitsTheValuesThatItBuilds(t *testing.T) {
 		matched, err := e.Match(object, nil)
 		if matched == isRefused || (isRefused && !strings.Contains(err.Error(), "64 MiB")) {
 			t.Errorf("%.80s: %t, %v; want a refusal: %t", text, matched, err, isRefused)
-		}
-	}
-}
-
-func TestMatch_measuresALargePartOfTheObjectOnlyOnce(t *testing.T) {
-	data := map[string]any{}
-	var list []any
-	for i := range 2000 {
-		data[strconv.Itoa(i)] = "value"
-		list = append(list, map[string]any{"name": "a", "image": "b"})
-	}
-	object := map[string]any{"data": data, "list": list}
-
-	// Measuring it in each turn of these loops would exceed the time limit.
-	for _, text := range []string{
-		"object.data.all(k, [object, old].all(o, k in o.data))",
-		"object.data.all(k, {'both': [object.?data, old.?data], 'key': k}.size() == 2)",
-		"object.list.all(v, (object.list + old.list + [v])[0] == v)",
-		"object.list.all(v, [v].map(w, old)[0].list[0] == v)",
-	} {
-		expr, err := Compile(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if matched, err := expr.Match(object, object); !matched || err != nil {
-			t.Errorf("%s = %v, %v; want true", text, matched, err)
 		}
 	}
 }
