@@ -5,8 +5,8 @@
 // it. A "run" is any work that needs the Lease, from Machine.BeginWork to
 // EndWork.
 //
-// Six rules keep two holders from working at the same time, whatever the
-// network does:
+// Six rules keep two holders from working at the same time, however the network
+// delays or loses messages, as long as no cache answers a read:
 //
 //   - The holder may work for Times.Deadline after it sent its last
 //     acknowledged write, or a read which showed that this write was not stored
