@@ -13,15 +13,15 @@ import (
 // that have this value. An index of pods by node, for example, has a bucket for each node.
 // No bucket is empty.
 //
-// An entry puts one record into one bucket. Entries are linked in both directions, so an
-// update or deletion finds the buckets of a record without calling the index function for
-// the old object again:
+// An entry puts one record into one bucket. It is linked to the other entries of its bucket,
+// and to those of its record. So an update or deletion finds the buckets of a record without
+// calling the index function for the old object again. Here the first record has two values:
 //
-//	                  record 1     record 2
-//	                     │            │
-//	bucket "a" ───────→ entry ⇄───⇄ entry
-//	                     │
-//	bucket "b" ───────→ entry
+//	               record 1   record 2
+//	                  ↓          ↓
+//	bucket "a"  →   entry   ⇄  entry
+//	                  ↓
+//	bucket "b"  →   entry
 //
 // The zero value is empty. A bucketTable must not be copied.
 type bucketTable struct {
@@ -140,6 +140,12 @@ func (t *bucketTable) hasValues(r recordID, values []string) bool {
 		return count <= len(values) && value == values[count-1]
 	})
 	return isPrefix && count == len(values)
+}
+
+// hasAnyOf reports whether a record has one of some sorted values.
+func (t *bucketTable) hasAnyOf(r recordID, values []string) bool {
+	lacksAll := t.eachValue(r, func(value string) bool { return !hasSorted(values, value) })
+	return !lacksAll
 }
 
 // setValues puts a record into the buckets of some values, which are sorted and have no repeats,

@@ -76,9 +76,7 @@ func (s *Store) Select(terms []Term, limit int) []*wire.Object {
 	}
 
 	s.eachRecord(rarest, func(i recordID) (wantsMore bool) {
-		fails := func(t test) bool {
-			return t.index.eachValue(i, func(value string) bool { return !hasSorted(t.values, value) })
-		}
+		fails := func(t test) bool { return !t.index.hasAnyOf(i, t.values) }
 		r := s.records.at(i)
 		if slices.ContainsFunc(tests, fails) || s.isOverlaid(r) {
 			return true
