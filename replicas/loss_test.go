@@ -120,12 +120,16 @@ func startLaggingStandby(t *testing.T, w rig.Rig, everyReplica bool) (stopLeader
 }
 
 func TestLead_beginsWithCurrentCaches(t *testing.T) {
+	// Lead waits for about 15 s. Two lists must fit into that, because the controller's own
+	// catch-up may have begun one a moment too early for Lead.
+	const slowList = 7 * time.Second
+
 	for name, c := range map[string]struct {
 		fault harktest.Fault
 		want  string
 	}{
 		"healthy": {harktest.Fault{Resource: "secrets", Code: http.StatusForbidden}, "new"},
-		"slow":    {harktest.Fault{Resource: "configmaps", Delay: 10 * time.Second}, "new"},
+		"slow":    {harktest.Fault{Resource: "configmaps", Delay: slowList}, "new"},
 		"failing": {harktest.Fault{Resource: "configmaps", Code: http.StatusForbidden}, "not synced"},
 	} {
 		t.Run(name, func(t *testing.T) {
