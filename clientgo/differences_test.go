@@ -4,7 +4,6 @@ package clientgo_test
 // objects are lost, and that each remedy in the guides works.
 
 import (
-	"runtime"
 	"testing"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -164,7 +164,7 @@ func TestMutation_ofAHandlerIsLost(t *testing.T) {
 		contract.Expect(w, "[a=default]", w.Cached())
 
 		<-held
-		runtime.GC()
+		heaptest.Collect()
 		contract.Expect(w, w.Differs("mutation", "[a=default]", "[a=]"), w.Cached())
 	})
 }
@@ -173,7 +173,7 @@ func TestMutation_ofATransformIsKept(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 		w.Put("a=")
 		defaultInTransform(w)
-		runtime.GC()
+		heaptest.Collect()
 		contract.Expect(w, "[a=default]", w.Cached())
 	})
 }
@@ -195,7 +195,7 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 		{"lister after five minutes", func(w *contract.World) {
 			w.Start()
 			rig.Settle(5 * time.Minute)
-			runtime.GC()
+			heaptest.Collect()
 			setDefault(getA(w))
 		}, "false", "true"},
 	} {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +30,7 @@ import (
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 )
 
@@ -371,7 +371,7 @@ func (w *world) startDefaulting(place string) {
 
 		// Let the handler return, so that it no longer holds the object.
 		time.Sleep(time.Millisecond)
-		runtime.GC()
+		heaptest.Collect()
 
 		w.check(mgr.GetClient().Get(ctx, r.NamespacedName, &copied))
 		setDefaultIn("copy", &copied)

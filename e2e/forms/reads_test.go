@@ -2,7 +2,6 @@ package forms_test
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -114,7 +114,7 @@ func TestGet_allocatesNothingForEachNamespace(t *testing.T) {
 
 		// Until a garbage collection, a read may copy what a handler has decoded,
 		// which takes fewer allocations.
-		runtime.GC()
+		heaptest.Collect()
 		return testing.AllocsPerRun(10, func() { _, _ = w.get(webIn(shop)) })
 	}
 

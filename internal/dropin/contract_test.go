@@ -9,7 +9,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	goruntime "runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,6 +29,7 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -66,7 +66,7 @@ func TestInformer_holdsAnExactCopy(t *testing.T) {
 		w.Start()
 		w.Put("watched=1")
 		rig.Settle(5 * time.Minute)
-		goruntime.GC() // frees the values that arrived, so that reads must decode the stored form
+		heaptest.Collect() // frees the values that arrived, so that reads must decode the stored form
 
 		for _, name := range []string{"listed", "watched"} {
 			want, _ := w.Client.CoreV1().ConfigMaps("default").Get(w.Context(), name, metav1.GetOptions{})

@@ -2,7 +2,6 @@ package dropin_test
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 	"unsafe"
@@ -68,7 +67,7 @@ func TestInformer_givesADecodedObjectTheStoredName(t *testing.T) {
 		w := newProtobufWorld(t, contract.Wrapped[0])
 		w.Put("name=1")
 		w.Start()
-		runtime.GC()
+		heaptest.Collect()
 
 		decoded := must.Get(w.Lister.ConfigMaps("default").Get("name"))
 		stored := harkInformer(w).Get(watch.Key{Namespace: "default", Name: "name"})

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"reflect"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +23,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
@@ -92,7 +92,7 @@ func TestInformer_keepsProtobufOnlyIfItYieldsTheTransformedObject(t *testing.T) 
 
 					// The value that has arrived must be gone, so that the bytes are read.
 					rig.Settle(time.Millisecond)
-					runtime.GC()
+					heaptest.Collect()
 					if got := must.Get(w.Lister.ConfigMaps("default").Get(name)); !reflect.DeepEqual(got, want) {
 						t.Errorf("%s: got %#v, want %#v", name, got, want)
 					}
@@ -237,7 +237,7 @@ func TestCopy_sharesTheTextOfProtobuf(t *testing.T) {
 		sent.Data = map[string]string{"text": strings.Repeat("some text ", 1000)}
 		w.PutObject(sent)
 		w.Start()
-		runtime.GC()
+		heaptest.Collect()
 
 		i := harkInformer(w)
 		stored := i.Get(watch.Key{Namespace: "default", Name: "a"})

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -129,7 +130,7 @@ func TestCache_isFreedBeforeItsObjects(t *testing.T) {
 	readOften(t, c, object, func(*site) {})
 
 	freed := weak.Make(c)
-	runtime.GC()
+	heaptest.Collect()
 	if freed.Value() != nil {
 		t.Error("the object keeps the cache alive")
 	}

@@ -301,7 +301,7 @@ func TestValues_keepOnlyWhatIsHot(t *testing.T) {
 			for step := range strings.FieldsSeq(test.steps) {
 				// Free the value unless it is hot, so that the next read must
 				// decode.
-				runtime.GC()
+				heaptest.Collect()
 				switch pause, err := time.ParseDuration(step); {
 				case err == nil:
 					time.Sleep(pause)
@@ -358,7 +358,7 @@ func TestPassOn_freesTheValueOfAnOldObjectThatLivesOn(t *testing.T) {
 		}
 
 		values.PassOn(old, wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "8")))
-		runtime.GC()
+		heaptest.Collect()
 		if values.Peek(old) != nil {
 			t.Error("the old value is still kept")
 		}

@@ -34,7 +34,7 @@ func TestValues_reuseTheSlotsOfPastControllers(t *testing.T) {
 	var held []any
 	for range 10 {
 		held = append(held, must.Get(newValues().Share(stored, newValue)))
-		runtime.GC()
+		heaptest.Collect()
 	}
 
 	if slots := countSlots(stored); slots > 3 {
@@ -50,7 +50,7 @@ func TestValues_releaseTheSlotsOfFreedValues(t *testing.T) {
 	// The slot of first is behind that of second, and has to wait for it.
 	must.Get(first.Share(stored, newValue))
 	held := must.Get(second.Share(stored, newValue))
-	heaptest.Live()
+	heaptest.Collect()
 	if second.Peek(stored) != held {
 		t.Error("a value that is held is no longer shared")
 	}
@@ -66,7 +66,7 @@ func TestValues_releaseASlotOnlyWhenItsHeatIsOutdated(t *testing.T) {
 		must.Get(newValues().Read(stored, longList, newValue))
 
 		time.Sleep(longListSeconds*time.Second - 1)
-		heaptest.Live()
+		heaptest.Collect()
 		if countSlots(stored) != 1 {
 			t.Error("a recent list is forgotten")
 		}

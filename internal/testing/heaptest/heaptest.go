@@ -12,14 +12,22 @@ import (
 	"time"
 )
 
-// Live returns the number of bytes that survive garbage collection.
-func Live() int {
-	// It takes three collections, because pools keep their items during one, and
-	// cleanups during another.
-	for range 3 {
+// Collect frees what is unreachable. One call of runtime.GC may not do that,
+// because a value survives a collection during which a cleanup reads its weak
+// pointer.
+func Collect() {
+	for range 2 {
 		runtime.GC()
 		awaitCleanups()
 	}
+}
+
+// Live returns the number of bytes that survive garbage collection.
+func Live() int {
+	// Pools keep their items during one further collection.
+	runtime.GC()
+	awaitCleanups()
+	Collect()
 
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
-	goruntime "runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +34,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
@@ -365,7 +365,7 @@ const untilIdle = 3 * time.Minute
 func keepsDecoded(w *world) bool {
 	w.stored("a").SetGeneration(7)
 	time.Sleep(untilIdle)
-	goruntime.GC()
+	heaptest.Collect()
 	return w.stored("a").GetGeneration() == 7
 }
 

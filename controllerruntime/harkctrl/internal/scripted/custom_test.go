@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	goruntime "runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -25,6 +24,7 @@ import (
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 )
 
@@ -208,7 +208,7 @@ func TestNewInformer_freesCustomResourceDefinitions(t *testing.T) {
 		// This change is lost if the decoded object is freed.
 		informer.GetStore().List()[0].(client.Object).SetGeneration(7)
 		time.Sleep(untilIdle)
-		goruntime.GC()
+		heaptest.Collect()
 		expectEqual(t, []any{decode()}, informer.GetStore().List())
 	})
 }

@@ -201,7 +201,7 @@ func TestHeap_isNearStockWhileAllIsReadWithoutACopy(t *testing.T) {
 				for range 5 {
 					listPods()(ctx, c)
 					time.Sleep(time.Second)
-					goruntime.GC()
+					heaptest.Collect()
 				}
 				time.Sleep(idle)
 			})
