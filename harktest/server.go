@@ -122,7 +122,8 @@ func (s *Server) initHTTP() error {
 	s.http = s.newHTTPServer()
 	if o.TLS {
 		var err error
-		if s.http.TLSConfig, s.authority, err = newTLSConfig(); err != nil {
+		s.http.TLSConfig, s.authority, err = newTLSConfig()
+		if err != nil {
 			return fmt.Errorf("certificate: %w", err)
 		}
 	}
