@@ -62,8 +62,6 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-func (transport) CloseIdleConnections() {}
-
 // answer makes a response of a transport.
 func answer(code int, contentType, body string) *http.Response {
 	return &http.Response{

@@ -107,8 +107,6 @@ func (s *apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return answer(http.StatusOK, "application/json", string(raw)), err
 }
 
-func (s *apiServer) CloseIdleConnections() {}
-
 func (s *apiServer) groupList() metav1.APIGroupList {
 	var list metav1.APIGroupList
 	for _, name := range s.groups {
