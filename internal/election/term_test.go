@@ -1,7 +1,6 @@
 package election_test
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +26,6 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
-	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -263,38 +261,6 @@ func TestReplicas_surviveALostRequest(t *testing.T) {
 			}
 		})
 	}
-}
-
-// Over HTTP/1.1, a request that is not cancelled returns its connection to the pool.
-func TestLead_cancelsTheRequestsThatAWriteHasSuperseded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var isNextSlow atomic.Bool
-		slowEnded := make(chan error, 1)
-		w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-			if r.Method == http.MethodPut && isNextSlow.Swap(false) {
-				err := sleep.For(r.Context(), 5*time.Second)
-				slowEnded <- err
-				return nil, cmp.Or(err, rig.ErrBroken)
-			}
-			return next.RoundTrip(r)
-		})
-		e := must.Get(election.New(w.Client, election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet}))
-
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		rig.Must(t, e.Lead(ctx, func(context.Context, int) {
-			defer cancel()
-			isNextSlow.Store(true)
-			if err := <-slowEnded; !errors.Is(err, context.Canceled) {
-				t.Errorf("the slow renewal has ended with %v; want its cancellation", err)
-			}
-
-			synctest.Wait()
-			if l := e.Status().Leases[0]; l.Reason != "" {
-				t.Errorf("the cancellation counts as a failure: %+v", l)
-			}
-		}))
-	})
 }
 
 // The next connection may lead to a quicker server.

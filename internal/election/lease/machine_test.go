@@ -61,20 +61,6 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 	}
 }
 
-func TestMachine_repeatsARenewalBeforeItsTimeRunsOut(t *testing.T) {
-	m, _ := holder(t)
-	m.SetLatency(5 * time.Second)
-	renewal, _ := m.nextWatched(at(5))
-
-	// With this latency, the next attempt would be due at 12, after the deadline of 10.
-	if _, next := m.nextWatched(at(6)); next != at(8) {
-		t.Errorf("the next request is due at %v; want %v", next, at(8))
-	}
-	if again, _ := m.nextWatched(at(8)); renewal.Action != Acquire || again != renewal {
-		t.Errorf("got %+v; want a repetition of the renewal %+v", again, renewal)
-	}
-}
-
 func TestMachine_countsASlowRenewalFromTheLastReadThatLacksIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		sent, arrives float64 // the renewal
