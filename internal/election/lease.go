@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -55,6 +56,10 @@ type leaseClient struct {
 	namespace string
 	client    *kube.Client
 	rest      rest.Interface
+
+	// connectsSlowly is set when a request has waited for a connection for slowConnect, and
+	// cleared when one gets a new connection sooner.
+	connectsSlowly atomic.Bool
 }
 
 // newLeaseClient returns a client that uses the transport of client, without its

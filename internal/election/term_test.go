@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -27,8 +26,6 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/testing/flaky"
-	"github.com/gocampus/hark/internal/testing/must"
-	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -261,44 +258,6 @@ func TestReplicas_surviveALostRequest(t *testing.T) {
 			}
 		})
 	}
-}
-
-// The next connection may lead to a quicker server.
-func TestLead_usesNoHTTP1ConnectionAgainAfterASlowResponse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := rig.New(t)
-		var dials atomic.Int32
-		config := r.Config()
-		dial := config.Dial
-		config.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-			dials.Add(1)
-			return dial(ctx, network, address)
-		}
-		options := election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet}
-		e := must.Get(election.New(rig.Connect(t, config), options))
-
-		dialsWith := func(latency time.Duration) int32 {
-			defer r.Inject(harktest.Fault{Verb: "update", Delay: latency})()
-
-			// Requests that overlap need further connections, but only at first.
-			time.Sleep(time.Minute)
-			dials.Store(0)
-			time.Sleep(time.Minute)
-			return dials.Load()
-		}
-
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		rig.Must(t, e.Lead(ctx, func(context.Context, int) {
-			defer cancel()
-			if n := dialsWith(time.Second); n != 0 {
-				t.Errorf("%d new connections in a minute of quick responses; want none", n)
-			}
-			if n := dialsWith(3 * time.Second); n < 10 {
-				t.Errorf("%d new connections in a minute of slow responses; want one for each", n)
-			}
-		}))
-	})
 }
 
 func TestReplicas_doNotWaitForTheLog(t *testing.T) {

@@ -61,6 +61,58 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 	}
 }
 
+func TestMachine_repeatsARenewalBeforeItsTimeRunsOut(t *testing.T) {
+	m, _ := holder(t)
+	m.SetLatency(5 * time.Second)
+	renewal, _ := m.nextWatched(at(5))
+
+	// With this latency, the next attempt would be due at 12, after the deadline of 10.
+	if _, next := m.nextWatched(at(6)); next != at(8) {
+		t.Errorf("the next request is due at %v; want %v", next, at(8))
+	}
+	if m.IsLastChance(renewal) {
+		t.Error("the first attempt counts as the last chance")
+	}
+
+	again, _ := m.nextWatched(at(8))
+	if renewal.Action != Acquire || again != renewal || !m.IsLastChance(again) {
+		t.Errorf("got %+v; want a last repetition of the renewal %+v", again, renewal)
+	}
+}
+
+func TestMachine_countsARenewalWhoseRepetitionHasFailed(t *testing.T) {
+	m, _ := holder(t)
+	renewal, _ := m.nextWatched(at(2))
+	repetition, _ := m.nextWatched(at(4))
+	m.HandleFailure(repetition)
+	if next, _ := m.nextWatched(at(4)); next.Action != Acquire || next == renewal {
+		t.Fatalf("got %+v; want a new renewal", next)
+	}
+
+	renewed := renewal.Record
+	renewed.Version++
+	m.HandleResponse(at(6), renewal, renewed)
+	if m.HoldsUntil() != at(12) {
+		t.Errorf("holds until %v; want %v", m.HoldsUntil(), at(12))
+	}
+}
+
+func TestMachine_countsNoRenewalAfterItHasSentARelease(t *testing.T) {
+	m, _ := holder(t)
+	renewal, _ := m.nextWatched(at(2))
+	m.Drain()
+	if release, _ := m.nextWatched(at(4)); release.Action != Release {
+		t.Fatalf("got %+v; want a release", release)
+	}
+
+	renewed := renewal.Record
+	renewed.Version++
+	m.HandleResponse(at(5), renewal, renewed)
+	if m.HoldsLease(at(5)) {
+		t.Error("holds the Lease")
+	}
+}
+
 func TestMachine_countsASlowRenewalFromTheLastReadThatLacksIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		sent, arrives float64 // the renewal

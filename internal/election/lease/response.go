@@ -6,7 +6,7 @@ import (
 
 // This file contains the inputs of a Machine: watch events, responses and
 // failures. They may arrive late or in any order. Each record that is news goes
-// to adoptRecord, which alone grants the right to work.
+// to adoptRecord, which alone begins the right to work.
 
 // HandleWatchEvent handles a record from a watch. It ignores a record that is
 // older than the known one.
@@ -47,6 +47,12 @@ func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	}
 	if m.matchesKnownVersion(r) {
 		m.currentAt = later(m.currentAt, request.Sent)
+
+		// adoptRecord recognizes only the last renewal. But if the repetition of one fails,
+		// a new one is sent while the first attempt may still succeed.
+		if request.Action == Acquire && m.HoldsLease(now) && r.Renewed.Equal(request.Record.Renewed) {
+			m.holdsFrom = later(m.holdsFrom, request.Sent)
+		}
 	}
 	m.updateLayoutAgreement(request.Sent, r)
 }

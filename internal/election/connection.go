@@ -1,0 +1,45 @@
+package election
+
+import (
+	"context"
+	"net/http/httptrace"
+	"time"
+)
+
+// Over HTTP/2, all requests for Leases share one connection. Over HTTP/1.1, attempts that
+// overlap need one each, and a timeout closes it. This file keeps that from costing a Lease
+// which client-go, whose attempts follow each other on one connection, would have kept.
+
+// slowConnect is the time for a new connection from which the old ones are worth keeping.
+const slowConnect = time.Second
+
+// withTimeout limits the wait for a connection, and then the wait for the response. If
+// they shared one limit, a slow network would make each request on a new connection time
+// out, and the next one would need a new connection again. After a timeout, the cause of
+// the context is context.DeadlineExceeded.
+func (c *leaseClient) withTimeout(ctx context.Context, timeout time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
+
+	began := time.Now()
+	trace := &httptrace.ClientTrace{GotConn: func(conn httptrace.GotConnInfo) {
+		timer.Reset(timeout)
+
+		// Getting an old connection quickly says nothing about the time for a new one.
+		if isSlow := time.Since(began) >= slowConnect; isSlow || !conn.Reused {
+			c.connectsSlowly.Store(isSlow)
+		}
+	}}
+	return httptrace.WithClientTrace(ctx, trace), func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
+// preferNewConnection makes the next request open a connection, unless that is slow. The
+// idle ones may all lead to a server that has become too slow.
+func (c *leaseClient) preferNewConnection() {
+	if !c.connectsSlowly.Load() {
+		c.client.CloseIdle()
+	}
+}
