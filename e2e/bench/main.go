@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 
 	"github.com/go-logr/logr"
@@ -73,7 +72,7 @@ func benchmark(args []string) error {
 		return err
 	}
 
-	fmt.Fprintln(os.Stderr, "#", describeMachine())
+	fmt.Fprintln(os.Stderr, "#", process.DescribeMachine())
 	runner := &rows.Runner{
 		Program:      program,
 		Rounds:       o.rounds,
@@ -94,17 +93,11 @@ func benchmark(args []string) error {
 	return errors.Join(err, updateDoc(o, lines))
 }
 
-// describeMachine names what the figures depend on.
-func describeMachine() string {
-	return fmt.Sprintf("%s, %s/%s, %d CPUs (%s)",
-		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), process.CPUModel())
-}
-
 // updateDoc writes lines into the tables of the document o.doc. If that fails,
 // it prints the tables to standard error, because measuring again would take
 // long.
 func updateDoc(o *options, lines []report.Line) error {
-	text := fmt.Sprintf("%s. Rounds: %d.\n\n%s", describeMachine(), o.rounds, report.Table(lines))
+	text := fmt.Sprintf("%s. Rounds: %d.\n\n%s", process.DescribeMachine(), o.rounds, report.Table(lines))
 
 	var err error
 	if o.keepOtherRows {

@@ -21,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gocampus/hark/e2e/bench/internal/process"
 	"github.com/gocampus/hark/e2e/bench/internal/report"
 )
 
@@ -84,7 +85,7 @@ func (b *bench) run(ctx context.Context, o options) error {
 		}
 	}
 
-	b.printf("| what | measured |\n|---|---|\n")
+	b.printf("%s.\n\n| what | measured |\n|---|---|\n", process.DescribeMachine())
 	if err := b.measure(ctx, o); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@
 package process
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"runtime"
@@ -23,8 +24,14 @@ func CPUTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// CPUModel returns the name of the processor. It is known only on Linux.
-func CPUModel() string {
+// DescribeMachine names what the figures depend on.
+func DescribeMachine() string {
+	return fmt.Sprintf("%s, %s/%s, %d CPUs (%s)",
+		runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), cpuModel())
+}
+
+// cpuModel returns the name of the processor. It is known only on Linux.
+func cpuModel() string {
 	// The line looks like "model name	: AMD EPYC".
 	info, _ := os.ReadFile("/proc/cpuinfo")
 	for line := range strings.Lines(string(info)) {
