@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -171,6 +172,51 @@ func TestPendingWrite_ofALostCreationIsNotEndedByItsPredecessor(t *testing.T) {
 				read.Data["v"] != "new" {
 				t.Errorf("lists fail: %v: Get returned %v, %v; want the new object", listsFail, read, err)
 			}
+		})
+	}
+}
+
+// The watch is late, and delivers the replacement of the pod while the list is under way.
+func TestPendingWrite_ofADeletionIsNotEndedByThatOfItsPredecessor(t *testing.T) {
+	for name, remove := range map[string]func(*testing.T, rig.Rig){
+		"eviction": func(t *testing.T, w rig.Rig) { rig.Must(t, rig.Evict(t.Context(), w, "default", "a")) },
+		"lost response": func(t *testing.T, w rig.Rig) {
+			err := w.Clientset().CoreV1().Pods("default").Delete(t.Context(), "a", metav1.DeleteOptions{})
+			rig.WantError(t, err, "connection lost")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := rig.New(t).Through(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+					response, err := next.RoundTrip(r)
+					if err != nil || r.Method != http.MethodDelete {
+						return response, err
+					}
+					return nil, errors.Join(errors.New("connection lost"), response.Body.Close())
+				})
+				rig.CreatePod(t, w, "default", "a")
+				c := hark.New(w.Manager(), hark.Options[corev1.Pod]{
+					Reconcile: func(context.Context, *hark.Cache, hark.Key, *corev1.Pod) (hark.Result, error) {
+						return hark.Result{}, nil
+					},
+				})
+				rig.Start(t, c)
+				rig.Settle(time.Minute)
+
+				w.Inject(harktest.Fault{Verb: "watch", EventDelay: 2 * time.Second})
+				w.Inject(harktest.Fault{Verb: "list", Delay: time.Second})
+				other := kubernetes.NewForConfigOrDie(w.Config()).CoreV1().Pods("default")
+				rig.Must(t, other.Delete(t.Context(), "a", *metav1.NewDeleteOptions(0)))
+				rig.CreatePod(t, w, "default", "a")
+				rig.Settle(1500 * time.Millisecond)
+				remove(t, w)
+
+				rig.Settle(700 * time.Millisecond)
+				pod, err := hark.Get[corev1.Pod](t.Context(), c.Cache(), rig.KeyA)
+				if err != nil || pod.DeletionTimestamp == nil {
+					t.Errorf("the pod is not terminating; error: %v", err)
+				}
+			})
 		})
 	}
 }
