@@ -92,7 +92,10 @@ func TestLead_keepsItsHTTP1ConnectionsIfAllServersAreSlow(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct{ latency, connect time.Duration }{
 		{2200 * ms, 5000 * ms},
+		{2500 * ms, 20000 * ms},
+		{2900 * ms, 7000 * ms},
 		{3300 * ms, 3300 * ms},
+		{4300 * ms, 4300 * ms},
 		{4100 * ms, 2500 * ms},
 		{4800 * ms, 0},
 		{5300 * ms, 1200 * ms}, // late enough for a last repetition of each renewal

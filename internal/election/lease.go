@@ -58,7 +58,7 @@ type leaseClient struct {
 	rest      rest.Interface
 
 	// connectsSlowly is set when a request has waited for a connection for slowConnect, and
-	// cleared when one gets a new connection sooner.
+	// cleared when one gets a new connection quickly.
 	connectsSlowly atomic.Bool
 }
 

@@ -80,6 +80,20 @@ func TestMachine_repeatsARenewalBeforeItsTimeRunsOut(t *testing.T) {
 	}
 }
 
+func TestMachine_takesALateRenewalForTheLastChanceOnlyAfterATimeout(t *testing.T) {
+	for _, hasTimedOut := range []bool{false, true} {
+		m, _ := holder(t)
+		failed, _ := m.nextWatched(at(2))
+		m.HandleFailure(failed)
+		if hasTimedOut {
+			m.HandleTimeout(at(8))
+		}
+		if next, _ := m.nextWatched(at(8)); m.IsLastChance(next) != hasTimedOut {
+			t.Errorf("after a timeout: %t; IsLastChance(%+v) is not the same", hasTimedOut, next)
+		}
+	}
+}
+
 func TestMachine_countsARenewalWhoseRepetitionHasFailed(t *testing.T) {
 	m, _ := holder(t)
 	renewal, _ := m.nextWatched(at(2))
