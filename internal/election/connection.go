@@ -3,6 +3,7 @@ package election
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http/httptrace"
 	"time"
 )
@@ -14,37 +15,45 @@ import (
 // slowConnect is the time for a new connection from which the old ones are worth keeping.
 const slowConnect = time.Second
 
-// errNoConnection is the cause for which a backup request is dropped.
-var errNoConnection = errors.New("no connection is free")
+var (
+	// errTimeout is the error of a request that has timed out.
+	errTimeout = fmt.Errorf("a request has timed out: %w", context.DeadlineExceeded)
 
-// withTimeout limits the wait for a connection, and then the wait for the response. If
-// they shared one limit, a slow network would make each request on a new connection time
-// out, and the next one would need a new connection again. After a timeout, the cause of
-// the context is context.DeadlineExceeded.
+	// errDropped is the error of a backup request that has got no connection.
+	errDropped = errors.New("no connection is free")
+)
+
+// limit calls send with a context that limits the wait for a connection, and then the wait
+// for the response. If they shared one limit, a slow network would make each request on a
+// new connection time out, and the next one would need a new connection again. It returns
+// errTimeout, errDropped, or the result of send.
 //
 // A backup (see lease.Machine.IsBackup) hardly waits for a connection. It would otherwise
 // get that of the write which it backs up, and hold it when the next renewal needs it.
 // The connection that it has begun to open still serves a later request.
-func (c *leaseClient) withTimeout(
-	ctx context.Context, timeout time.Duration, isBackup bool,
-) (context.Context, func()) {
+func (c *leaseClient) limit(
+	ctx context.Context, timeout time.Duration, isBackup bool, send func(context.Context) error,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(timeout, func() { cancel(context.DeadlineExceeded) })
+	defer cancel(nil)
+	timer := time.AfterFunc(timeout, func() { cancel(errTimeout) })
+	defer timer.Stop()
 
-	// This timer runs only from GetConn until GotConn.
-	connecting := time.AfterFunc(timeout, func() {
+	noteNoConnection := func() {
 		c.connectsSlowly.Store(true)
 		if isBackup {
-			cancel(errNoConnection)
+			cancel(errDropped)
 		}
-	})
-	connecting.Stop()
+	}
 	patience := slowConnect
 	if isBackup && c.connectsSlowly.Load() {
 		patience /= 10
 	}
 
-	trace := &httptrace.ClientTrace{
+	// This timer runs only from GetConn until GotConn.
+	connecting := time.AfterFunc(patience, noteNoConnection)
+	connecting.Stop()
+	err := send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connecting.Reset(patience) },
 		GotConn: func(conn httptrace.GotConnInfo) {
 			timer.Reset(timeout)
@@ -54,12 +63,15 @@ func (c *leaseClient) withTimeout(
 				c.connectsSlowly.Store(false)
 			}
 		},
+	}))
+	if hasFailedToConnect := connecting.Stop(); hasFailedToConnect {
+		noteNoConnection()
 	}
-	return httptrace.WithClientTrace(ctx, trace), func() {
-		timer.Stop()
-		connecting.Stop()
-		cancel(nil)
+
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx) // the transport may only say that the request was cancelled
 	}
+	return err
 }
 
 // preferNewConnection makes the next request open a connection, unless that is slow. The

@@ -1,13 +1,17 @@
 package election_test
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -23,6 +27,10 @@ type slowNetwork struct {
 	latency func(opened, now time.Duration) time.Duration
 	// connect is the time that a new connection takes.
 	connect time.Duration
+	// refuses makes new connections fail instead.
+	refuses bool
+
+	logger *slog.Logger // may be nil
 }
 
 // lateConn delays what it receives.
@@ -46,11 +54,18 @@ func (n slowNetwork) lead(t *testing.T) (recentDials int32) {
 	zero := time.Now().Add(faultBegins)
 	var dials atomic.Int32
 
-	config := rig.New(t).Config()
+	// An event would otherwise arrive at the same virtual time as the response, in either order.
+	r := rig.New(t)
+	r.Inject(harktest.Fault{Verb: "watch", EventDelay: 10 * time.Millisecond})
+
+	config := r.Config()
 	dial := config.Dial
 	config.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		dials.Add(1)
 		opened := time.Since(zero)
+		if opened > 0 && n.refuses {
+			return nil, syscall.ECONNREFUSED
+		}
 		if opened > 0 {
 			_ = sleep.For(t.Context(), n.connect)
 		}
@@ -62,7 +77,7 @@ func (n slowNetwork) lead(t *testing.T) (recentDials int32) {
 		}}, err
 	}
 
-	options := election.Options{Namespace: "default", Name: "x", Logger: rig.Quiet}
+	options := election.Options{Namespace: "default", Name: "x", Logger: cmp.Or(n.logger, rig.Quiet)}
 	e := must.Get(election.New(rig.Connect(t, config), options))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -112,4 +127,14 @@ func TestLead_keepsItsHTTP1ConnectionsIfAllServersAreSlow(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLead_keepsItsHTTP1ConnectionIfNewOnesAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The extra attempts fail, but each renewal succeeds.
+		var warnings rig.Lines
+		latency := func(_, _ time.Duration) time.Duration { return 3 * time.Second }
+		slowNetwork{latency: latency, refuses: true, logger: rig.LogWarningsTo(&warnings)}.lead(t)
+		warnings.Want(t, "")
+	})
 }

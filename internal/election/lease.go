@@ -57,7 +57,7 @@ type leaseClient struct {
 	client    *kube.Client
 	rest      rest.Interface
 
-	// connectsSlowly is set when a request has waited for a connection for slowConnect, and
+	// connectsSlowly is set when a request has got no connection within slowConnect, and
 	// cleared when one gets a new connection quickly.
 	connectsSlowly atomic.Bool
 }

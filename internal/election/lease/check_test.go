@@ -325,7 +325,7 @@ func (w *world) divided() bool { return w.p[0].machine.layout != w.p[1].machine.
 // key identifies a world. Worlds with equal keys behave alike: ages of times are limited to
 // the longest duration that matters, and only the equality of versions and renewals counts.
 // Processes with the same layout can be exchanged.
-type key [4 + 27*processes]byte
+type key [4 + 29*processes]byte
 
 func (w *world) key() key {
 	a, b := w.ordered(0, 1), w.ordered(1, 0)
@@ -396,6 +396,8 @@ func (w *world) ordered(order ...int) key {
 		put(byte(m.pending.Action))
 		age(m.lastWrite, m.pending.Action != None, modelTimes.Retry)
 		age(m.lastAcquire, true, modelTimes.Deadline)
+		flag(m.isOutdated)
+		age(m.firstAcquire, !m.holdsFrom.IsZero() && m.firstAcquire.Before(m.lastAcquire), modelTimes.Deadline)
 		age(m.holdsFrom, true, modelTimes.Deadline)
 		age(m.currentAt, !m.lastAcquire.IsZero() && m.currentAt.After(m.holdsFrom), modelTimes.Deadline)
 		if m.lastAcquire.IsZero() {

@@ -57,6 +57,10 @@ type Machine struct {
 	// renewals.
 	mustRead bool
 
+	// isOutdated is set together with mustRead by a conflict. Then not even a renewal is
+	// written, because it would conflict too.
+	isOutdated bool
+
 	// pending is the write whose result is not known yet, if there is one.
 	pending Request
 
@@ -72,6 +76,9 @@ type Machine struct {
 
 	// lastAcquire is when the last Acquire was sent. It is zero after a Release.
 	lastAcquire time.Time
+
+	// firstAcquire is when the first Acquire for the known version was sent, or zero.
+	firstAcquire time.Time
 
 	// distrustUntil is set by HandleTimeout, and cleared by a quick response. Before
 	// that time, this process does not take a Lease that is not its own.

@@ -94,20 +94,40 @@ func TestMachine_takesALateRenewalForTheLastChanceOnlyAfterATimeout(t *testing.T
 	}
 }
 
-func TestMachine_countsARenewalWhoseRepetitionHasFailed(t *testing.T) {
-	m, _ := holder(t)
+func TestMachine_countsAStoredRenewalThatALaterOneHasFollowed(t *testing.T) {
+	for name, show := range map[string]func(*Machine, Request, Record){
+		"its response": func(m *Machine, renewal Request, r Record) { m.HandleResponse(at(6), renewal, r) },
+		"a read":       func(m *Machine, _ Request, r Record) { m.HandleResponse(at(6), Request{Read, m.record, at(4)}, r) },
+		"the watch":    func(m *Machine, _ Request, r Record) { m.HandleWatchEvent(at(6), r) },
+	} {
+		m, _ := holder(t)
+		renewal, _ := m.nextWatched(at(2))
+		m.HandleFailure(renewal)
+		if next, _ := m.nextWatched(at(4)); next.Action != Acquire || next == renewal {
+			t.Fatalf("got %+v; want a new renewal", next)
+		}
+
+		renewed := renewal.Record
+		renewed.Version++
+		show(&m, renewal, renewed)
+		if m.HoldsUntil() != at(12) {
+			t.Errorf("after %s has shown it: holds until %v; want %v", name, m.HoldsUntil(), at(12))
+		}
+	}
+}
+
+func TestMachine_repeatsNoRenewalAfterAConflictUntilItHasRead(t *testing.T) {
+	m, changed := holder(t)
 	renewal, _ := m.nextWatched(at(2))
-	repetition, _ := m.nextWatched(at(4))
-	m.HandleFailure(repetition)
-	if next, _ := m.nextWatched(at(4)); next.Action != Acquire || next == renewal {
-		t.Fatalf("got %+v; want a new renewal", next)
+	m.HandleConflict(renewal)
+	if next, _ := m.nextWatched(at(4)); next.Action != Read {
+		t.Fatalf("got %+v; want a read", next)
 	}
 
-	renewed := renewal.Record
-	renewed.Version++
-	m.HandleResponse(at(6), renewal, renewed)
-	if m.HoldsUntil() != at(12) {
-		t.Errorf("holds until %v; want %v", m.HoldsUntil(), at(12))
+	changed.Version++
+	m.answer(at(5), changed)
+	if next, _ := m.nextWatched(at(5)); next.Action != Acquire {
+		t.Errorf("got %+v; want a renewal", next)
 	}
 }
 

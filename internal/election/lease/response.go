@@ -6,7 +6,7 @@ import (
 
 // This file contains the inputs of a Machine: watch events, responses and
 // failures. They may arrive late or in any order. Each record that is news goes
-// to adoptRecord, which alone begins the right to work.
+// to adoptRecord, which alone grants the right to work.
 
 // HandleWatchEvent handles a record from a watch. It ignores a record that is
 // older than the known one.
@@ -47,12 +47,6 @@ func (m *Machine) HandleResponse(now time.Time, request Request, r Record) {
 	}
 	if m.matchesKnownVersion(r) {
 		m.currentAt = later(m.currentAt, request.Sent)
-
-		// adoptRecord recognizes only the last renewal. But if the repetition of one fails,
-		// a new one is sent while the first attempt may still succeed.
-		if request.Action == Acquire && m.HoldsLease(now) && r.Renewed.Equal(request.Record.Renewed) {
-			m.holdsFrom = later(m.holdsFrom, request.Sent)
-		}
 	}
 	m.updateLayoutAgreement(request.Sent, r)
 }
@@ -99,9 +93,10 @@ func (m *Machine) HandleTimeout(now time.Time) { m.distrustUntil = now.Add(m.tim
 
 // HandleConflict handles a write that the server refused because the Lease has
 // changed. If the machine was still waiting for that write, it has not seen the
-// change yet, so it reads the Lease without the usual pause.
+// change yet, so it reads the Lease without the usual pause, and writes nothing before.
 func (m *Machine) HandleConflict(request Request) {
 	if m.HandleFailure(request) {
+		m.isOutdated = true
 		m.lastRead = time.Time{}
 	}
 }
@@ -110,11 +105,14 @@ func (m *Machine) HandleConflict(request Request) {
 // process may work, and when it may take the Lease.
 func (m *Machine) adoptRecord(now time.Time, r Record) {
 	m.mustRead = false
+	m.isOutdated = false
+	firstAcquire := m.firstAcquire
 	otherVersion := !r.Missing && r.Version != m.record.Version
 	if otherVersion || r.Missing != m.record.Missing {
 		// The Lease has changed, so the pending write has either succeeded or
 		// will be refused.
 		m.pending = Request{}
+		m.firstAcquire = time.Time{}
 	}
 
 	// The delay for taking a free Lease counts from renewalSeen, so the first
@@ -143,13 +141,19 @@ func (m *Machine) adoptRecord(now time.Time, r Record) {
 	}
 
 	// A record with the time of the last Acquire acknowledges that write,
-	// whether it comes from a response or from the watch.
+	// whether it comes from a response or from the watch. But an earlier Acquire that
+	// seemed to fail may have been stored instead, which then counts from the first one.
+	isOfEarlierAcquire := !firstAcquire.IsZero() &&
+		!r.Renewed.Before(renewalTime(firstAcquire)) && r.Renewed.Before(renewalTime(m.lastAcquire))
 	switch {
 	case !m.IsRecordedHolder():
 		m.holdsFrom = time.Time{}
 	case !m.lastAcquire.IsZero() && r.Renewed.Equal(renewalTime(m.lastAcquire)):
 		m.updateLayoutAgreement(m.lastAcquire, r)
 		m.holdsFrom = later(m.holdsFrom, m.lastAcquire)
+	case renewed && isOfEarlierAcquire && m.HoldsLease(now):
+		m.updateLayoutAgreement(firstAcquire, r)
+		m.holdsFrom = later(m.holdsFrom, firstAcquire)
 	}
 
 	// If writes are slow, reads may have shown the old record long after a renewal
