@@ -23,10 +23,8 @@ var (
 	errDropped = errors.New("no connection is free")
 )
 
-// limit calls send with a context that limits the wait for a connection, and then the wait
-// for the response. If they shared one limit, a slow network would make each request on a
-// new connection time out, and the next one would need a new connection again. It returns
-// errTimeout, errDropped, or the result of send.
+// limit calls send with a context that ends after a timeout. It returns errTimeout,
+// errDropped, or the result of send.
 //
 // A backup (see lease.Machine.IsBackup) hardly waits for a connection. It would otherwise
 // get that of the write which it backs up, and hold it when the next renewal needs it.
@@ -36,8 +34,8 @@ func (c *leaseClient) limit(
 ) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timer := time.AfterFunc(timeout, func() { cancel(errTimeout) })
-	defer timer.Stop()
+	ctx, stop := context.WithTimeoutCause(ctx, timeout, errTimeout)
+	defer stop()
 
 	noteNoConnection := func() {
 		c.connectsSlowly.Store(true)
@@ -56,8 +54,6 @@ func (c *leaseClient) limit(
 	err := send(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connecting.Reset(patience) },
 		GotConn: func(conn httptrace.GotConnInfo) {
-			timer.Reset(timeout)
-
 			// Getting an old connection quickly says nothing about the time for a new one.
 			if isQuick := connecting.Stop(); isQuick && !conn.Reused {
 				c.connectsSlowly.Store(false)
