@@ -134,6 +134,10 @@ func (p *process) RoundTrip(request *http.Request) (*http.Response, error) {
 	return p.send(request)
 }
 
+// CloseIdleConnections does nothing, because there are no connections. Without
+// it client-go would log a warning in each run.
+func (*process) CloseIdleConnections() {}
+
 // send passes a request to the server, with the controller as its author.
 func (p *process) send(request *http.Request) (*http.Response, error) {
 	if err := context.Cause(request.Context()); err != nil {
