@@ -75,10 +75,6 @@ var optional = []string{
 // librariesForSpeed are the dependencies beyond those of Kubernetes that every program
 // links, by the package that may import them. None has dependencies of its own.
 var librariesForSpeed = map[string][]string{
-	"internal/encoding/jsondecode": {
-		"github.com/go-json-experiment/json", "github.com/go-json-experiment/json/jsontext",
-		"github.com/go-json-experiment/json/v1",
-	},
 	"internal/client/gunzip": {"github.com/klauspost/compress/gzip"},
 	"internal/encoding/wire": {"github.com/klauspost/compress/s2"},
 }

@@ -13,9 +13,9 @@ package jsondecode
 import (
 	"reflect"
 
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
+	jsonv2 "encoding/json/v2"
+	"encoding/json/jsontext"
+	jsonv1 "encoding/json"
 	"k8s.io/apimachinery/pkg/util/json"
 )
 

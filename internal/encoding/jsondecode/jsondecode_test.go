@@ -16,7 +16,7 @@ import (
 	"unsafe"
 	"weak"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"

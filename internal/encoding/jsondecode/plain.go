@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	jsonv2 "github.com/go-json-experiment/json"
+	jsonv2 "encoding/json/v2"
 )
 
 // plainTypes holds the results of isPlain by their reflect.Type.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"github.com/gocampus/hark/internal/encoding/chunk"
 )
