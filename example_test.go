@@ -59,7 +59,7 @@ func Example() {
 
 	labels := map[string]string{"app": "web"}
 	web := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Namespace: "default", Name: "web",
 		Spec: appsv1.DeploymentSpec{
 			Replicas: ptr.To[int32](1),
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -147,11 +147,11 @@ func ExampleWatches() {
 		}
 	}
 	create(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-		Data:       map[string]string{"secret": "tls"},
+		Namespace: "default", Name: "web",
+		Data: map[string]string{"secret": "tls"},
 	})
 	fmt.Println("the new ConfigMap reconciles", <-reconciled)
-	create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tls"}})
+	create(&corev1.Secret{Namespace: "default", Name: "tls"})
 	fmt.Println("its Secret reconciles", <-reconciled)
 
 	stop()

@@ -130,7 +130,7 @@ func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
 
 			w.Put("kube-system/a=1")
 			_, err := api.Nodes().Create(t.Context(),
-				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}, metav1.CreateOptions{})
+				&corev1.Node{Name: "node"}, metav1.CreateOptions{})
 			rig.Must(t, err)
 			w.Start()
 			rig.Settle(10 * time.Second)

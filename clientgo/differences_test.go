@@ -82,7 +82,7 @@ func TestOrder_isKeptForAKindWithAClientFromWrapConfig(t *testing.T) {
 			contract.Expect(t, "[earlier=1 marker=1]", listAfterMarker(w))
 			contract.Expect(t, "true", hasHarksInformer(w))
 
-			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+			secret := &corev1.Secret{Name: "a"}
 			_, err := w.Client.CoreV1().Secrets("default").
 				Create(t.Context(), secret, metav1.CreateOptions{})
 			rig.Must(t, err)
@@ -103,7 +103,7 @@ func TestOrder_aKindThatIsNotPortedIsOvertaken(t *testing.T) {
 			secrets := w.Factory.Core().V1().Secrets().Informer().GetStore()
 			startWithLateWatches(w)
 
-			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+			secret := &corev1.Secret{Name: "a"}
 			_, err := api.Secrets("default").Create(w.Context(), secret, metav1.CreateOptions{})
 			rig.Must(w, err)
 			contract.Expect(w, "[marker=1]", listAfterMarker(w))

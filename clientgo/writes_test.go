@@ -62,7 +62,7 @@ func TestReadYourWrites_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T)
 		}},
 		"eviction": {withTheWatch, func(w *contract.World) error {
 			return w.Client.CoreV1().Pods("default").EvictV1(w.Context(), &policyv1.Eviction{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
+				Namespace: "default", Name: "a",
 			})
 		}},
 		"deletion of a Namespace": {withTheWatch, func(w *contract.World) error {
@@ -105,10 +105,10 @@ func startWithObjectsCalledA(w *contract.World) []cache.Store {
 		w.Factory.Core().V1().Namespaces().Informer().GetStore(),
 	}
 
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}, Spec: rig.PodSpec}
+	pod := &corev1.Pod{Namespace: "default", Name: "a", Spec: rig.PodSpec}
 	rig.Must(w, w.Server.Create(w.Context(), pod))
 	rig.CreateDeployment(w.T, apps.Deployments("default"))
-	rig.Must(w, w.Server.Create(w.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a"}}))
+	rig.Must(w, w.Server.Create(w.Context(), &corev1.Namespace{Name: "a"}))
 
 	w.Start()
 	w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: 3 * time.Second})

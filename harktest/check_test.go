@@ -143,8 +143,8 @@ func (j job) annotate(name, value string) error {
 // that replace the Controller pass nil.
 func living(reconcile func(job) error) harktest.Scenario {
 	app := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"},
-		Data:       map[string]string{"size": "1"},
+		Namespace: "default", Name: "app",
+		Data: map[string]string{"size": "1"},
 	}
 	return harktest.Scenario{
 		Controller: onClientGo(func(j job) error {
@@ -164,7 +164,7 @@ func living(reconcile func(job) error) harktest.Scenario {
 // growingTwice is like living, but ends with a second change instead of the deletion.
 func growingTwice(reconcile func(job) error) harktest.Scenario {
 	s := living(reconcile)
-	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}}
+	app := &corev1.ConfigMap{Namespace: "default", Name: "app"}
 	s.Steps[2] = harktest.ChangeStep("grow again", app, func(c *corev1.ConfigMap) { c.Data["size"] = "3" })
 	return s
 }
@@ -292,7 +292,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 			}
 			for _, namespace := range []string{"kube-public", "kube-system"} {
 				_, _ = j.api.Secrets(namespace).Create(j.ctx,
-					&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+					&corev1.Secret{Name: "copy"}, metav1.CreateOptions{})
 			}
 			return nil
 		}), []string{"missing secrets/kube-public/copy"}, ""},
@@ -360,7 +360,7 @@ func TestCheck_findsEachSortOfDefectOnce(t *testing.T) {
 				return err
 			}
 			_, _ = j.api.ConfigMaps("default").Create(j.ctx,
-				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "app"}}, metav1.CreateOptions{})
+				&corev1.ConfigMap{Name: "app"}, metav1.CreateOptions{})
 			return nil
 		}), []string{"surplus configmaps/default/app"}, "next-step-before"},
 		"an invariant": {withInvariant, []string{"invariant"}, "refuse"},
@@ -388,7 +388,7 @@ func droppingErrors() harktest.Scenario {
 		}
 		_ = j.create("key", nil)
 		_, _ = j.api.ServiceAccounts("default").Create(j.ctx,
-			&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "bot"}}, metav1.CreateOptions{})
+			&corev1.ServiceAccount{Name: "bot"}, metav1.CreateOptions{})
 		if err := j.create("done", nil); err != nil {
 			return err
 		}
@@ -408,8 +408,8 @@ func TestCheck_allowsACounterToMissAVersion(t *testing.T) {
 			switch {
 			case apierrors.IsNotFound(err):
 				child = &corev1.Secret{
-					ObjectMeta: metav1.ObjectMeta{Name: "child"},
-					Data:       next(nil, j.app.Data["size"]),
+					Name: "child",
+					Data: next(nil, j.app.Data["size"]),
 				}
 				_, err = j.api.Secrets("default").Create(j.ctx, child, metav1.CreateOptions{})
 			case err == nil:
@@ -527,7 +527,7 @@ func duplicating(j job) error {
 	}
 
 	_, err := j.api.Secrets("default").Create(j.ctx,
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"}}, metav1.CreateOptions{})
+		&corev1.Secret{GenerateName: "worker-"}, metav1.CreateOptions{})
 	return errors.Join(err, copySize(j))
 }
 
@@ -595,7 +595,7 @@ func TestCheck_confirmsADefectThatHitsAnyNamespace(t *testing.T) {
 		}
 		for _, namespace := range namespaces {
 			_, _ = j.api.Secrets(namespace).Create(j.ctx,
-				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "copy"}}, metav1.CreateOptions{})
+				&corev1.Secret{Name: "copy"}, metav1.CreateOptions{})
 		}
 
 		err := j.create("done", nil)
@@ -613,7 +613,7 @@ func TestCheck_confirmsADefectThatHitsAnyNamespace(t *testing.T) {
 
 func TestCheck_allowsWhatOnlyAMissedVersionExplains(t *testing.T) {
 	t.Run("an object of the user stays", func(t *testing.T) {
-		old := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "old"}}
+		old := &corev1.Secret{Namespace: "default", Name: "old"}
 		s := growingTwice(func(j job) error {
 			if j.app.Data["size"] != "2" || !j.has("old") {
 				return nil
@@ -699,12 +699,12 @@ func TestCheck_stopsALoopOfCreations(t *testing.T) {
 
 func TestCheck_findsAHandlerThatTakesNoTombstone(t *testing.T) {
 	randtest.SkipIfShort(t)
-	source := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "source"}}
+	source := &corev1.Secret{Namespace: "default", Name: "source"}
 	s := harktest.Scenario{
 		Setup: func(s *harktest.Server) error {
 			return s.Put(
 				source.DeepCopy(),
-				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "copy"}},
+				&corev1.ConfigMap{Namespace: "default", Name: "copy"},
 			)
 		},
 		Controller: func(ctx context.Context, config *rest.Config) error {
@@ -775,7 +775,7 @@ func TestCheck_tellsOthersFromTheUser(t *testing.T) {
 	s.Accept = []string{"*"}
 	s.Others = func(ctx context.Context, s *harktest.Server) {
 		for ; ctx.Err() == nil; time.Sleep(time.Second) {
-			key := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "key"}}
+			key := &corev1.Secret{Namespace: "default", Name: "key"}
 			// This fails as long as the Secret does not exist.
 			_ = s.Change(ctx, key, func() { key.Labels = map[string]string{"signed": "yes"} })
 		}
@@ -789,8 +789,8 @@ func TestCheck_tellsOthersFromTheUser(t *testing.T) {
 }
 
 func TestCheck_runsTheCustomStepAndTheStubOfTheDocs(t *testing.T) {
-	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}}
-	web := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+	app := &corev1.ConfigMap{Namespace: "default", Name: "app"}
+	web := &corev1.Service{Namespace: "default", Name: "web"}
 	both := harktest.Step{Name: "create the app with its Service", Do: func(ctx context.Context, s *harktest.Server) error {
 		return errors.Join(s.Create(ctx, app.DeepCopy()), s.Create(ctx, web.DeepCopy()))
 	}}
@@ -807,7 +807,7 @@ func TestCheck_runsTheCustomStepAndTheStubOfTheDocs(t *testing.T) {
 		Steps: []harktest.Step{both},
 		Others: func(ctx context.Context, s *harktest.Server) {
 			for ; ctx.Err() == nil; time.Sleep(time.Second) {
-				service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+				service := &corev1.Service{Namespace: "default", Name: "web"}
 				if s.Get(ctx, service) == nil && len(service.Status.LoadBalancer.Ingress) == 0 {
 					service.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{IP: "203.0.113.7"}}
 					_ = s.UpdateStatus(ctx, service)
@@ -990,7 +990,7 @@ func TestCheck_allowsAChildThatTheUserDeletesEarlyToBeMadeAgain(t *testing.T) {
 		Name: "delete the draft",
 		Do: func(ctx context.Context, s *harktest.Server) error {
 			// The draft may not exist yet if a fault makes this step come early.
-			_ = s.Delete(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "draft"}})
+			_ = s.Delete(ctx, &corev1.Secret{Namespace: "default", Name: "draft"})
 			return nil
 		},
 	}
@@ -1003,7 +1003,7 @@ func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
 	s.Steps = s.Steps[:1]
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
 		api := kubernetes.NewForConfigOrDie(config)
-		backup := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "backup"}}
+		backup := &batchv1.Job{Name: "backup"}
 		backup.Spec.Template.Spec.Containers = []corev1.Container{{Name: "main"}}
 
 		for ; ctx.Err() == nil; time.Sleep(time.Second) { // each round repeats what has failed
@@ -1011,7 +1011,7 @@ func TestCheck_letsTheControllerSeeEachJobRunning(t *testing.T) {
 			pods, _ := api.CoreV1().Pods("default").List(ctx, metav1.ListOptions{})
 			if len(pods.Items) > 0 && pods.Items[0].Status.Phase == corev1.PodRunning {
 				_, _ = api.CoreV1().Secrets("default").Create(ctx,
-					&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "hosts"}}, metav1.CreateOptions{})
+					&corev1.Secret{Name: "hosts"}, metav1.CreateOptions{})
 			}
 		}
 		return nil
@@ -1025,7 +1025,7 @@ func TestCheck_keepsADeletedNamespaceUntilAllCachesKnow(t *testing.T) {
 	s.Steps = append(s.Steps[:1], harktest.Step{
 		Name: "delete a namespace",
 		Do: func(ctx context.Context, s *harktest.Server) error {
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
+			namespace := &corev1.Namespace{Name: "team"}
 			err := errors.Join(s.Create(ctx, namespace), s.Delete(ctx, namespace))
 
 			// A late watch is 3 s behind, and the namespace must outlast that.
@@ -1076,7 +1076,7 @@ func withConditions(set func(conditions *[]metav1.Condition, hasFailed bool)) ha
 	})
 
 	s.Setup = func(s *harktest.Server) error {
-		return s.Put(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}})
+		return s.Put(&corev1.Service{Namespace: "default", Name: "app"})
 	}
 	s.Steps = s.Steps[:1]
 	s.Accept = []string{"*"}
@@ -1139,7 +1139,7 @@ func TestCheck_comparesNoRunAtAFullMinute(t *testing.T) {
 	s.Others = func(ctx context.Context, s *harktest.Server) {
 		for ctx.Err() == nil {
 			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(time.Minute)))
-			backup := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "backup"}}
+			backup := &corev1.Secret{Namespace: "default", Name: "backup"}
 			_ = s.Create(ctx, backup)
 			time.Sleep(1500 * time.Millisecond)
 			_ = s.Delete(ctx, backup)
@@ -1157,7 +1157,7 @@ func TestCheck_allowsAScheduleToDependOnTheLengthOfAStep(t *testing.T) {
 		for ; ctx.Err() == nil; time.Sleep(5 * time.Second) {
 			if app, err := api.ConfigMaps("default").Get(ctx, "app", metav1.GetOptions{}); err == nil &&
 				app.Data["size"] == "1" {
-				backup := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: time.Now().Format("backup-1504")}}
+				backup := &corev1.Secret{Name: time.Now().Format("backup-1504")}
 				// If this fails, the next round repeats it.
 				_, _ = api.Secrets("default").Create(ctx, backup, metav1.CreateOptions{})
 			}
@@ -1187,7 +1187,7 @@ func TestCheck_allowsARevisionToHaveAnotherNumber(t *testing.T) {
 			}
 
 			next := &appsv1.ControllerRevision{
-				ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint(prefix, "-", len(all.Items))},
+				Name: fmt.Sprint(prefix, "-", len(all.Items)),
 			}
 			_, err = revisions.Create(ctx, next, metav1.CreateOptions{})
 			return err

@@ -69,8 +69,8 @@ func TestDelete_givesPodsOnNodesAGracePeriod(t *testing.T) {
 	create(t, server, running, pod("default", "unscheduled"))
 	client := clientset(t, server, "application/json")
 	if err := client.CoreV1().Pods("default").Bind(ctx, &corev1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Name: "a"},
-		Target:     corev1.ObjectReference{Name: "n"},
+		Name:   "a",
+		Target: corev1.ObjectReference{Name: "n"},
 	}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestDeleteCollection_deletesTheSelectedObjects(t *testing.T) {
 func TestNamespace_staysTerminatingUntilItIsFinalized(t *testing.T) {
 	server := harktest.Start(t)
 	client := clientset(t, server, "application/json")
-	n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
+	n := &corev1.Namespace{Name: "x"}
 	create(t, server, n)
 	if n.Labels["kubernetes.io/metadata.name"] != "x" {
 		t.Errorf("labels = %v; want the namespace's own name", n.Labels)
@@ -232,7 +232,7 @@ func TestEviction_deletesThePod(t *testing.T) {
 		evict := func(dryRun ...string) error {
 			options := &metav1.DeleteOptions{DryRun: dryRun}
 			return c.CoreV1().Pods("default").EvictV1(ctx, &policyv1.Eviction{
-				ObjectMeta:    metav1.ObjectMeta{Name: "a"},
+				Name:          "a",
 				DeleteOptions: options,
 			})
 		}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest"
@@ -67,7 +66,7 @@ func TestLoad_namesTheInvalidObject(t *testing.T) {
 
 func TestDirectAccess_rejectsKindsThatAreNotStored(t *testing.T) {
 	s := harktest.Start(t)
-	review := &authorizationv1.SubjectAccessReview{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	review := &authorizationv1.SubjectAccessReview{Name: "a"}
 	_, listed := harktest.List[*authorizationv1.SubjectAccessReview](s, "")
 
 	for what, err := range map[string]error{

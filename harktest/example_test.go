@@ -23,7 +23,7 @@ func ExampleNew() {
 	defer server.Close()
 	ctx := context.Background()
 
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "colours"}, Data: map[string]string{"sky": "blue"}}
+	m := &corev1.ConfigMap{Namespace: "default", Name: "colours", Data: map[string]string{"sky": "blue"}}
 	if err := server.Create(ctx, m); err != nil {
 		fmt.Println(err)
 		return

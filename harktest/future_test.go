@@ -30,7 +30,7 @@ func TestWatch_isSilentFromAFutureVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}
+		m := &corev1.ConfigMap{Namespace: "default", Name: "a"}
 		if err := s.Create(ctx, m); err != nil {
 			t.Fatal(err)
 		}

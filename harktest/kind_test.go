@@ -258,7 +258,7 @@ func TestRegister_servesTheKind(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l := &lamp{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "desk"}}
+	l := &lamp{Namespace: "default", Name: "desk"}
 	l.Spec.Watts, l.Status.On = 5, true
 	create(t, s, l)
 	if l.Status.On || l.UID == "" {

@@ -35,13 +35,13 @@ const mergePatch = "application/merge-patch+json"
 
 func pod(namespace, name string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx:1.27"}}},
+		Namespace: namespace, Name: name,
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx:1.27"}}},
 	}
 }
 
 func configMap(namespace, name string, data map[string]string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: data}
+	return &corev1.ConfigMap{Namespace: namespace, Name: name, Data: data}
 }
 
 // encodings has the content types of client-go.

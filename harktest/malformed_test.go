@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	utilrand "k8s.io/apimachinery/pkg/util/rand"
@@ -19,7 +18,7 @@ func TestGeneratedName_isReplacedIfItExists(t *testing.T) {
 	generated := func() error {
 		utilrand.Seed(7) // generates the same names each time
 		return s.Create(t.Context(), &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "x-"},
+			Namespace: "default", GenerateName: "x-",
 		})
 	}
 
@@ -75,8 +74,8 @@ func TestServer_refusesObjectsThatCannotBeEncoded(t *testing.T) {
 	s := harktest.Start(t)
 	service := func(name string, port intstr.IntOrString) *corev1.Service {
 		return &corev1.Service{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-			Spec:       corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80, TargetPort: port}}},
+			Namespace: "default", Name: name,
+			Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80, TargetPort: port}}},
 		}
 	}
 
@@ -86,7 +85,7 @@ func TestServer_refusesObjectsThatCannotBeEncoded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		unknown := runtime.Unknown{TypeMeta: runtime.TypeMeta{APIVersion: "v1", Kind: kind}, Raw: raw}
+		unknown := runtime.Unknown{APIVersion: "v1", Kind: kind, Raw: raw}
 		body, err := unknown.Marshal()
 		if err != nil {
 			t.Fatal(err)

@@ -34,7 +34,7 @@ func eachEncoding(t *testing.T, test func(t *testing.T, s *harktest.Server, c *k
 func deployment(name string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: labels},
+		Namespace: "default", Name: name, Labels: labels,
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -197,7 +197,7 @@ func TestEvents_areSelectedByTheirFields(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, _ *harktest.Server, c *kubernetes.Clientset) {
 		for _, name := range []string{"a", "b"} {
 			event := &corev1.Event{
-				ObjectMeta:          metav1.ObjectMeta{Name: name},
+				Name:                name,
 				InvolvedObject:      corev1.ObjectReference{Name: name},
 				ReportingController: "c",
 			}
@@ -218,7 +218,7 @@ func TestEvents_areSelectedByTheirFields(t *testing.T) {
 func TestCreate_dropsNamespaceOfClusterScopedObjects(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, s *harktest.Server, c *kubernetes.Clientset) {
 		node := func(name string) *corev1.Node {
-			return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+			return &corev1.Node{Namespace: "default", Name: name}
 		}
 
 		created, err := c.CoreV1().Nodes().Create(ctx, node("a"), metav1.CreateOptions{})
@@ -330,19 +330,19 @@ func TestPreload_makesAPodWithoutAPhasePending(t *testing.T) {
 // A dump contains the namespace "default", which every server already has.
 func TestPreload_replacesAnExistingNamespace(t *testing.T) {
 	server := harktest.Start(t)
-	n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	n := &corev1.Namespace{
 		Name: "default", UID: "of the dump", Labels: map[string]string{"a": "b"},
-	}}
+	}
 	if err := server.Preload(
 		pod("other", "a"),
 		n,
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other", UID: "too"}},
+		&corev1.Namespace{Name: "other", UID: "too"},
 	); err != nil {
 		t.Fatal(err)
 	}
 
 	for name, want := range map[string]types.UID{"default": "of the dump", "other": "too"} {
-		got := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		got := &corev1.Namespace{Name: name}
 		if err := server.Get(ctx, got); err != nil || got.UID != want ||
 			name == "default" && got.Labels["a"] != "b" {
 			t.Errorf("namespace %s: %+v, %v; want UID %q", name, got, err, want)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 )
@@ -112,7 +111,7 @@ func TestManagedFields_haveTheTimeOfTheLastChange(t *testing.T) {
 
 func TestUpdate_keepsATerminatingNamespace(t *testing.T) {
 	s := harktest.Start(t)
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	namespace := &corev1.Namespace{Name: "a"}
 	create(t, s, namespace)
 
 	mustCode(t, s, 200, http.MethodDelete, "/api/v1/namespaces/a", "")

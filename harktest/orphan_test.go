@@ -95,7 +95,7 @@ func TestStory_deletesThePodsOfAJobWithItsOwner(t *testing.T) {
 
 func TestStory_deletesThePodsOfAJobWithItsNamespace(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
+		namespace := &corev1.Namespace{Name: "team"}
 		create(t, s, namespace)
 		job := batchJob(batchv1.JobSpec{})
 		job.Namespace = "team"

@@ -147,8 +147,8 @@ func TestScale_isReadAndWritten(t *testing.T) {
 		}
 
 		_, err = deployments.UpdateScale(ctx, "web", &autoscalingv1.Scale{
-			ObjectMeta: metav1.ObjectMeta{Name: "web"},
-			Spec:       autoscalingv1.ScaleSpec{Replicas: -1},
+			Name: "web",
+			Spec: autoscalingv1.ScaleSpec{Replicas: -1},
 		}, metav1.UpdateOptions{})
 		if !apierrors.IsInvalid(err) {
 			t.Errorf("UpdateScale to -1 = %v; want Invalid", err)
@@ -163,7 +163,7 @@ func TestApply_makesNoVersionWithoutAChange(t *testing.T) {
 			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"data":{"x":"y"}}`: configMap("default", "a", nil),
 			// The stored object has no stringData, so each apply merges it again.
 			`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"},"stringData":{"x":"y"}}`: &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Name: "a"},
+				Name: "a",
 			},
 		} {
 			if err := s.Patch(ctx, obj, types.ApplyYAMLPatchType, []byte(body)); err != nil {

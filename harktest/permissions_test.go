@@ -78,8 +78,8 @@ func readingAfterConflict(j job) error {
 // bindingEdit returns a scenario whose controller binds the ClusterRole edit.
 func bindingEdit() harktest.Scenario {
 	binding := &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "team"},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "edit"},
+		Name:    "team",
+		RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "edit"},
 	}
 	s := living(nil)
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
@@ -107,7 +107,7 @@ func TestCheck_reportsForbiddenRequests(t *testing.T) {
 
 	grantedLater := withRBAC(living(copySize), operatorRBAC(readRule))
 	grantedLater.Steps = append(grantedLater.Steps, harktest.ChangeStep("grant",
-		&rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: "operator"}},
+		&rbacv1.ClusterRole{Name: "operator"},
 		func(r *rbacv1.ClusterRole) { r.Rules[0].Verbs = []string{"update"} }))
 
 	for name, c := range map[string]struct {

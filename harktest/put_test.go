@@ -17,14 +17,12 @@ func TestPutAndDrop_skipValidation(t *testing.T) {
 	now := metav1.Now()
 	dying := func(phase corev1.PodPhase) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:         "new",
-				Name:              "p",
-				UID:               "u",
-				DeletionTimestamp: &now,
-				Finalizers:        []string{"example.com/x"},
-			},
-			Status: corev1.PodStatus{Phase: phase},
+			Namespace:         "new",
+			Name:              "p",
+			UID:               "u",
+			DeletionTimestamp: &now,
+			Finalizers:        []string{"example.com/x"},
+			Status:            corev1.PodStatus{Phase: phase},
 		}
 	}
 
@@ -33,7 +31,7 @@ func TestPutAndDrop_skipValidation(t *testing.T) {
 		if err := server.Put(dying(phase)); err != nil {
 			t.Fatal(err)
 		}
-		got := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "new", Name: "p"}}
+		got := &corev1.Pod{Namespace: "new", Name: "p"}
 		if err := server.Get(t.Context(), got); err != nil ||
 			got.Status.Phase != phase || got.UID != "u" || got.DeletionTimestamp == nil {
 			t.Errorf("%v, %v; want the stored object in phase %s", got, err, phase)

@@ -327,7 +327,7 @@ func TestStory_noticesADeletionAfterFallingBehind(t *testing.T) {
 		create(t, s, owner)
 
 		// The child is of another kind, so listing the ConfigMaps does not queue it.
-		child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "child"}}
+		child := &corev1.Secret{Namespace: "default", Name: "child"}
 		child.OwnerReferences = []metav1.OwnerReference{
 			{APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID},
 		}
@@ -354,12 +354,12 @@ func TestStory_noticesADeletionAfterFallingBehind(t *testing.T) {
 
 func TestStory_emptiesADeletedNamespace(t *testing.T) {
 	withStory(t, harktest.StoryOptions{}, func(t *testing.T, s *harktest.Server) {
-		n := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
-		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		n := &corev1.Namespace{Name: "x"}
+		claim := &corev1.PersistentVolumeClaim{
 			Namespace:  "x",
 			Name:       "c",
 			Finalizers: []string{"kubernetes.io/pvc-protection"},
-		}}
+		}
 		create(t, s, n, configMap("x", "a", nil), pod("x", "p"), claim)
 		d := deployment("web", 2)
 		d.Namespace = "x"

@@ -43,7 +43,7 @@ func TestServer_takesGoTypesOfDefinitions(t *testing.T) {
 	s := harktest.Start(t)
 	_, err := s.Load(strings.NewReader(shelves))
 	check(err)
-	shelf := func(name string) *Shelf { return &Shelf{ObjectMeta: metav1.ObjectMeta{Name: name}} }
+	shelf := func(name string) *Shelf { return &Shelf{Name: name} }
 
 	a := shelf("a")
 	check(s.Create(ctx, a))

@@ -127,8 +127,8 @@ func fillRandomly(v reflect.Value, random *rand.Rand, density float64) {
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, value)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			fillRandomly(v.Field(i), random, density)
+		for _, field := range v.Fields() {
+			fillRandomly(field, random, density)
 		}
 	}
 }

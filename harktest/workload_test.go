@@ -20,7 +20,7 @@ import (
 func statefulSet(replicas int32) *appsv1.StatefulSet {
 	labels := map[string]string{"app": "db"}
 	return &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"},
+		Namespace: "default", Name: "db",
 		Spec: appsv1.StatefulSetSpec{
 			Replicas:    &replicas,
 			ServiceName: "peers",
@@ -30,7 +30,7 @@ func statefulSet(replicas int32) *appsv1.StatefulSet {
 				Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "db", Image: "v1"}}},
 			},
 			VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{
-				ObjectMeta: metav1.ObjectMeta{Name: "data"},
+				Name: "data",
 				Spec: corev1.PersistentVolumeClaimSpec{Resources: corev1.VolumeResourceRequirements{
 					Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
 				}},
@@ -125,7 +125,7 @@ func TestStory_scalesAStatefulSetInOrder(t *testing.T) {
 
 		// The claims outlive the set, and can still be expanded.
 		claim := &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "data-db-1"},
+			Namespace: "default", Name: "data-db-1",
 		}
 		mustChange(t, s, claim, func() {
 			claim.Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("2Gi")
@@ -205,7 +205,7 @@ func batchJob(spec batchv1.JobSpec) *batchv1.Job {
 		RestartPolicy: corev1.RestartPolicyNever,
 		Containers:    []corev1.Container{{Name: "work", Image: "v1"}},
 	}
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "work"}, Spec: spec}
+	return &batchv1.Job{Namespace: "default", Name: "work", Spec: spec}
 }
 
 func batchJobStatus(t *testing.T, s *harktest.Server) string {

@@ -15,7 +15,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -29,11 +28,11 @@ import (
 )
 
 func configMap(namespace, name, color string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.ConfigMap{
 		Namespace: namespace,
 		Name:      name,
 		Labels:    map[string]string{"color": color},
-	}}
+	}
 }
 
 // withFactory runs a test in virtual time, with a factory for the namespace default.

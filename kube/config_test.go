@@ -316,7 +316,7 @@ func TestLoadConfigAndNew_hideAKeyOrTokenInPlaceOfItsPath(t *testing.T) {
 		}
 
 		for _, config := range []*rest.Config{
-			{TLSClientConfig: rest.TLSClientConfig{CertFile: certificate, KeyFile: contents}},
+			{CertFile: certificate, KeyFile: contents},
 			{BearerTokenFile: contents},
 		} {
 			config.Host = "https://server.test"

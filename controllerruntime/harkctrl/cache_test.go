@@ -401,7 +401,7 @@ func TestCache_neitherWaitsNorAsksAfterAWriteWithAnUnknownResult(t *testing.T) {
 		began := time.Now()
 		c := mgr.GetClient()
 		_ = c.Create(w.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"},
+			Namespace: "default", GenerateName: "s-",
 		})
 		patch := client.RawPatch(types.MergePatchType,
 			[]byte(`{"metadata": {"finalizers": ["example.com/held"]}}`))

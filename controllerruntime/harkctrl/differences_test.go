@@ -17,7 +17,6 @@ import (
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
@@ -247,7 +246,7 @@ func TestOption_missesAWriteWithSeveralNamespaces(t *testing.T) {
 	}.check(t, cache.Options{DefaultNamespaces: namespaces}, func(o operator) string {
 		o.server.Inject(harktest.Fault{Verb: "watch", Namespace: "default", EventDelay: 2 * watchLag})
 		o.create(o.client, "a")
-		b := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "b"}}
+		b := &corev1.ConfigMap{Namespace: "kube-system", Name: "b"}
 		o.check(o.server.Create(o.Context(), b))
 		return o.timedList()
 	})

@@ -30,7 +30,7 @@ func TestReads_showOwnWritesUnderALateWatch(t *testing.T) {
 					err := mgr.GetClient().List(ctx, &list)
 					for i := len(list.Items); i < 5 && err == nil; i++ {
 						secret := &corev1.Secret{
-							ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "s-"},
+							Namespace: "default", GenerateName: "s-",
 						}
 						if writer == "manager's client" {
 							err = mgr.GetClient().Create(ctx, secret)

@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
@@ -124,9 +123,9 @@ func (f failedKind) describe(gvk schema.GroupVersionKind) telemetry.Informer {
 	kind := kube.Kind{GVK: gvk}
 	kind.GVR, _ = meta.UnsafeGuessKindToResource(gvk) // the second result is the singular
 	return telemetry.Informer{
-		Name:   kind.String(),
-		Kind:   kind,
-		Status: informer.Status{Reflector: f.status},
+		Name:      kind.String(),
+		Kind:      kind,
+		Reflector: f.status,
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -65,7 +64,7 @@ func listed(w *world, c cache.Cache) string {
 
 func listedAfterAnUpdate(w *world, c cache.Cache) string {
 	listed(w, c)
-	w.label(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "x"}}, "is", "new")
+	w.label(&corev1.ConfigMap{Namespace: "a", Name: "x"}, "is", "new")
 	w.pass(time.Second)
 	return listed(w, c)
 }
@@ -240,11 +239,11 @@ func TestCache_keepsTheContractOfItsOptions(t *testing.T) {
 				w.createNamespaces("a", "b")
 				for key := range strings.FieldsSeq(all) {
 					namespace, name, _ := strings.Cut(key, "/")
-					w.check(w.server.Put(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+					w.check(w.server.Put(&corev1.ConfigMap{
 						Namespace: namespace,
 						Name:      name,
 						Labels:    labels.Set{"is": name},
-					}}))
+					}))
 				}
 
 				mgr := w.newManager(ctrl.Options{Cache: row.options})

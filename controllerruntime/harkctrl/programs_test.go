@@ -99,9 +99,9 @@ func newStage(w *world, namespace string, lag time.Duration) *stage {
 	w.config = rest.CopyConfig(w.config)
 	w.config.QPS = -1
 	s := &stage{world: w, lag: lag, user: must.Get(client.New(w.config, client.Options{}))}
-	s.parent = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "parent"}}
+	s.parent = &corev1.ConfigMap{Namespace: namespace, Name: "parent"}
 	s.key = client.ObjectKeyFromObject(s.parent)
-	w.check(s.user.Create(w.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+	w.check(s.user.Create(w.Context(), &corev1.Namespace{Name: namespace}))
 
 	w.config.Wrap(flaky.New(flaky.Options{CancelWrites: true, WatchLag: func() time.Duration { return lag }}).Wrap)
 	s.mgr = w.newManager(ctrl.Options{Cache: cache.Options{DefaultNamespaces: namespaces{namespace: {}}}})
@@ -117,7 +117,7 @@ func (s *stage) startManager() {
 }
 
 func (s *stage) newChild(prefix string) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.key.Namespace, GenerateName: prefix}}
+	return &corev1.Secret{Namespace: s.key.Namespace, GenerateName: prefix}
 }
 
 // children returns the Secrets in the order of their names.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientqueue "k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
@@ -29,8 +28,8 @@ import (
 func (w *world) putConfigMaps(namespace, prefix string, count int) {
 	for i := range count {
 		w.check(w.server.Put(&corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprint(prefix, i)},
-			Data:       map[string]string{"version": fmt.Sprint(w.server.Version())},
+			Namespace: namespace, Name: fmt.Sprint(prefix, i),
+			Data: map[string]string{"version": fmt.Sprint(w.server.Version())},
 		}))
 	}
 }

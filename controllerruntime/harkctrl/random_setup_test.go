@@ -69,7 +69,7 @@ func (l *CrateList) DeepCopyObject() runtime.Object {
 func crateCRD() *extensionsv1.CustomResourceDefinition {
 	anything := &extensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}
 	return &extensionsv1.CustomResourceDefinition{
-		ObjectMeta: metav1.ObjectMeta{Name: "crates." + crateKind.Group},
+		Name: "crates." + crateKind.Group,
 		Spec: extensionsv1.CustomResourceDefinitionSpec{
 			Group: crateKind.Group,
 			Scope: extensionsv1.NamespaceScoped,
@@ -197,9 +197,9 @@ func (r *randomRun) createFixtures() {
 	}
 
 	for _, name := range r.namespaces {
-		r.check(r.other.Create(r.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+		r.check(r.other.Create(r.Context(), &corev1.Namespace{Name: name}))
 	}
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
+	node := &corev1.Node{Name: "x"}
 	r.check(client.IgnoreAlreadyExists(r.other.Create(r.Context(), node)))
 }
 

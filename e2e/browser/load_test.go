@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -62,7 +61,7 @@ func TestKeyPage_explainsAWaitUnderLoad(t *testing.T) {
 
 	named := func(name string, data map[string]string) *corev1.ConfigMap {
 		return &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Data: data,
+			Namespace: "default", Name: name, Data: data,
 		}
 	}
 	checkout := named("checkout", map[string]string{"host": "shop.example.com"})

@@ -75,7 +75,7 @@ func newOperator(t *testing.T) *operator {
 	}
 	o.held.Lock()
 	o.check(o.server.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"},
+		Namespace: "default", Name: "db",
 	}))
 	o.site("default/web", "")
 	return o
@@ -92,11 +92,11 @@ func (o *operator) check(err error) {
 func (o *operator) site(key, trouble string) *corev1.ConfigMap {
 	namespace, name, _ := strings.Cut(key, "/")
 	_ = o.server.Create(o.Context(), &corev1.Namespace{
-		ObjectMeta: metav1.ObjectMeta{Name: namespace},
+		Name: namespace,
 	})
 	site := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
-		Data:       map[string]string{"trouble": trouble},
+		Namespace: namespace, Name: name,
+		Data: map[string]string{"trouble": trouble},
 	}
 	o.check(o.server.Create(o.Context(), site))
 	return site

@@ -15,7 +15,6 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -63,8 +62,8 @@ func startFailing(t *testing.T) *failing {
 
 func (f *failing) create(t *testing.T, name string) {
 	rig.Must(t, f.server.Create(t.Context(), &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-		Data:       map[string]string{"a": "b"},
+		Namespace: "default", Name: name,
+		Data: map[string]string{"a": "b"},
 	}))
 }
 

@@ -101,9 +101,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 		s.mu.Unlock()
 		if !silent {
 			state := object{"schema": "hark.dash/v1", "time": at(0)}
-			for name, value := range s.scene.state {
-				state[name] = value
-			}
+			maps.Copy(state, s.scene.state)
 			text, _ := json.Marshal(state)
 			fmt.Fprintf(w, "event: state\ndata: %s\n\n", text)
 		}
@@ -189,9 +187,7 @@ func (s *server) one(w http.ResponseWriter, r *http.Request) {
 		if k["id"] == r.PathValue("id") {
 			body := object{"time": at(0)}
 			for _, part := range []object{s.scene.key, k} {
-				for name, value := range part {
-					body[name] = value
-				}
+				maps.Copy(body, part)
 			}
 			answer(w, body)
 			return
@@ -289,9 +285,7 @@ func trouble() scene {
 		}
 	}
 	with := func(o object, more object) object {
-		for name, value := range more {
-			o[name] = value
-		}
+		maps.Copy(o, more)
 		return o
 	}
 	informers := []object{

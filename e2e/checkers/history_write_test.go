@@ -270,8 +270,8 @@ func (q *request) bind(ctx context.Context) error {
 	}
 
 	binding := &corev1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Name: q.key.Name, UID: q.uid},
-		Target:     corev1.ObjectReference{Name: nodeName},
+		Name: q.key.Name, UID: q.uid,
+		Target: corev1.ObjectReference{Name: nodeName},
 	}
 	return q.by.typed.CoreV1().Pods(q.key.Namespace).Bind(ctx, binding, metav1.CreateOptions{})
 }
@@ -282,7 +282,7 @@ func (q *request) evict(ctx context.Context) error {
 	}
 
 	return q.by.typed.CoreV1().Pods(q.key.Namespace).EvictV1(ctx, &policyv1.Eviction{
-		ObjectMeta:    metav1.ObjectMeta{Namespace: q.key.Namespace, Name: q.key.Name},
+		Namespace: q.key.Namespace, Name: q.key.Name,
 		DeleteOptions: metav1.NewPreconditionDeleteOptions(string(q.uid)),
 	})
 }

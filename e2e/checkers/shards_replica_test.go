@@ -251,7 +251,7 @@ func (r *replica) ensureChild(
 		return err
 	}
 
-	child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "child-", Labels: labels}}
+	child := &corev1.Secret{GenerateName: "child-", Labels: labels}
 	_, err = r.api.typed.CoreV1().Secrets(parent.Namespace).Create(ctx, child, metav1.CreateOptions{})
 	if err != nil {
 		return err

@@ -130,11 +130,11 @@ func namespaceIsDeleted(t *testing.T, _ *Cluster, client *kubernetes.Clientset) 
 		return namespaces.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=short"})
 	})
 
-	short := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "short"}}
+	short := &corev1.Namespace{Name: "short"}
 	if _, err := namespaces.Create(t.Context(), short, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	inside := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "inside"}}
+	inside := &corev1.ConfigMap{Name: "inside"}
 	_, err := client.CoreV1().ConfigMaps("short").Create(t.Context(), inside, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -185,9 +185,9 @@ func userHasGrantedRights(t *testing.T, c *Cluster, client *kubernetes.Clientset
 func grantView(t *testing.T, client *kubernetes.Clientset, subject rbacv1.Subject) {
 	t.Helper()
 	binding := &rbacv1.ClusterRoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "view-" + subject.Name},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "view"},
-		Subjects:   []rbacv1.Subject{subject},
+		Name:     "view-" + subject.Name,
+		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "view"},
+		Subjects: []rbacv1.Subject{subject},
 	}
 	_, err := client.RbacV1().ClusterRoleBindings().Create(t.Context(), binding, metav1.CreateOptions{})
 	if err != nil {
@@ -227,7 +227,7 @@ func featureGatesAreOn(t *testing.T, c *Cluster, _ *kubernetes.Clientset) {
 func restartKeepsDataAndRights(t *testing.T, c *Cluster, client *kubernetes.Clientset) {
 	grantView(t, client, rbacv1.Subject{Kind: "User", Name: "kim", APIGroup: rbacv1.GroupName})
 	note := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: "note"}, Data: map[string]string{"a": "1"},
+		Name: "note", Data: map[string]string{"a": "1"},
 	}
 	written, err := client.CoreV1().ConfigMaps("default").
 		Create(t.Context(), note, metav1.CreateOptions{})
@@ -259,7 +259,7 @@ func TestCluster_expiresOldWatchesAfterARestart(t *testing.T) {
 	maps := clientFor(t, c.Config()).CoreV1().ConfigMaps("default")
 	create := func(name string) {
 		t.Helper()
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		m := &corev1.ConfigMap{Name: name}
 		if _, err := maps.Create(t.Context(), m, metav1.CreateOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -373,7 +373,7 @@ func eventually(t *testing.T, ask func() error) {
 }
 
 func newPod(name string) *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: podSpec()}
+	return &corev1.Pod{Name: name, Spec: podSpec()}
 }
 
 func podSpec() corev1.PodSpec {
@@ -383,7 +383,7 @@ func podSpec() corev1.PodSpec {
 func newDeployment(name string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: labels},

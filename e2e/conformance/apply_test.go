@@ -72,11 +72,11 @@ func TestWrites_meetTheirPreconditionsOnARealServer(t *testing.T) {
 	config := realConfig(t)
 	core := kubernetes.NewForConfigOrDie(config).CoreV1()
 	namespace, err := core.Namespaces().Create(t.Context(),
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "writes-"}}, metav1.CreateOptions{})
+		&corev1.Namespace{GenerateName: "writes-"}, metav1.CreateOptions{})
 	rig.Must(t, err)
 	quotas, children := core.ResourceQuotas(namespace.Name), core.ConfigMaps(namespace.Name)
 	newQuota := func() error {
-		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Name: "owner"}}
+		quota := &corev1.ResourceQuota{Name: "owner"}
 		return rig.ErrorOf(quotas.Create(t.Context(), quota, metav1.CreateOptions{}))
 	}
 	rig.Must(t, newQuota())
@@ -105,7 +105,7 @@ func TestWrites_meetTheirPreconditionsOnARealServer(t *testing.T) {
 			return rig.ErrorOf(children.Patch(ctx, "child", types.MergePatchType, []byte(body), metav1.PatchOptions{}))
 		}
 
-		stranger := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "stranger"}}
+		stranger := &corev1.ConfigMap{Name: "stranger"}
 		note(rig.ErrorOf(children.Create(ctx, stranger, metav1.CreateOptions{})))
 		apply("stranger", "1")
 

@@ -104,9 +104,7 @@ func newFleet(t *testing.T, flags ...string) *fleet {
 
 	for i := range fleetObjects {
 		m := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{
-				Name: objectName(i), Labels: map[string]string{"fleet": "yes"},
-			},
+			Name: objectName(i), Labels: map[string]string{"fleet": "yes"},
 		}
 		_, err := client.CoreV1().ConfigMaps("default").Create(t.Context(), m, metav1.CreateOptions{})
 		rig.Must(t, err)

@@ -67,7 +67,7 @@ func TestManifest_hasTheLeastRights(t *testing.T) {
 	pod.awaitLeases("the holder of both leases", client, time.Time{})
 	t.Logf("%s", runWithKubeconfig(t, c.KubeconfigPath(), kubectl, nil, "get", "lease"))
 
-	added := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "new"}}
+	added := &corev1.ConfigMap{Name: "new"}
 	_, err = client.CoreV1().ConfigMaps("default").Create(t.Context(), added, metav1.CreateOptions{})
 	rig.Must(t, err)
 	pod.awaitLeases("renewing both leases", client, time.Now())

@@ -44,7 +44,7 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 
 	ctx := t.Context()
 	namespace, err := api.CoreV1().Namespaces().Create(ctx,
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "podstatus-"}},
+		&corev1.Namespace{GenerateName: "podstatus-"},
 		metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func TestPodStatus_isWhatTheRealServerPrints(t *testing.T) {
 	pods := api.CoreV1().Pods(namespace.Name)
 
 	for _, c := range cases {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: c.Name}, Spec: c.Spec}
+		pod := &corev1.Pod{Name: c.Name, Spec: c.Spec}
 		pod.Spec.AutomountServiceAccountToken = new(bool)
 		for _, containers := range [][]corev1.Container{
 			pod.Spec.Containers, pod.Spec.InitContainers,

@@ -126,9 +126,10 @@ func (s *step) addLine(line string) {
 
 // String returns the step as the transcript shows it.
 func (s *step) String() string {
-	text := s.verb + " " + s.target
+	var text strings.Builder
+	text.WriteString(s.verb + " " + s.target)
 	for _, h := range s.headers {
-		text += " +" + h[0] + ": " + h[1]
+		text.WriteString(" +" + h[0] + ": " + h[1])
 	}
-	return text
+	return text.String()
 }

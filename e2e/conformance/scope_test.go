@@ -39,9 +39,9 @@ func (s tenants) check(_ any, err error) {
 func (s tenants) create(name string) {
 	ctx := s.t.Context()
 	s.check(s.api.CoreV1().Namespaces().Create(ctx,
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}))
+		&corev1.Namespace{Name: name}, metav1.CreateOptions{}))
 	s.check(s.api.CoreV1().ConfigMaps(name).Create(ctx,
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{}))
+		&corev1.ConfigMap{Name: "a"}, metav1.CreateOptions{}))
 }
 
 func (s tenants) label(name, user string) {

@@ -186,7 +186,7 @@ func (w *world) setNamespaces(namespaces ...string) {
 			continue
 		}
 
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		namespace := &corev1.Namespace{Name: name}
 		rig.Must(w.t, w.server.Change(w.t.Context(), namespace, func() {
 			namespace.Labels = map[string]string{"watched": fmt.Sprint(isWatched)}
 		}))
@@ -198,10 +198,10 @@ func (w *world) setNamespaces(namespaces ...string) {
 // takes it for a day.
 func (w *world) assignShard(shard int, toUser bool) {
 	const other = "other"
-	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
+	lease := &coordinationv1.Lease{
 		Namespace: "default",
 		Name:      []string{"test", "test-1", "test-2"}[shard],
-	}}
+	}
 	rig.Must(w.t, w.server.Change(w.t.Context(), lease, func() {
 		now := new(metav1.NowMicro())
 		switch {

@@ -130,7 +130,7 @@ func (c comparison) isWorseThan(other comparison) bool {
 func TestComparison_allowsATenthAndTheSmallRequests(t *testing.T) {
 	newOutcome := func() outcome {
 		return outcome{
-			traffic: traffic{classes: map[string]int{"PUT pods": 100}, bytes: 100_000},
+			classes: map[string]int{"PUT pods": 100}, bytes: 100_000,
 			timings: []timing{
 				{name: "own", took: time.Second},
 				{name: "others", took: time.Second, unrelated: true},

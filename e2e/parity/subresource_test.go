@@ -77,7 +77,7 @@ var drainBesideTenant = scenario{
 	watches:   []watch{owns[corev1.Pod]()},
 	reconcile: evictChildren,
 	play: func(w *world) {
-		w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "tenant"}})
+		w.create(&corev1.Namespace{Name: "tenant"})
 		node := createNode(w)
 		w.start()
 

@@ -21,7 +21,7 @@ import (
 // meaning of its own.
 type Task struct {
 	metav1.TypeMeta   `json:",inline"`
-	metav1.ObjectMeta `json:"metadata,omitempty"`
+	metav1.ObjectMeta `json:"metadata"`
 	Spec              TaskState `json:"spec"`
 	Status            TaskState `json:"status"`
 }
@@ -35,7 +35,7 @@ type TaskState struct {
 
 type TaskList struct {
 	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata,omitempty"`
+	metav1.ListMeta `json:"metadata"`
 	Items           []Task `json:"items"`
 }
 

@@ -29,7 +29,7 @@ func TestRun_survivesFaults(t *testing.T) {
 // expireIn returns a step that changes or creates a ConfigMap, as kubectl apply does.
 func expireIn(d time.Duration) harktest.Step {
 	return harktest.Step{Name: "expire in " + d.String(), Do: func(ctx context.Context, s *harktest.Server) error {
-		session := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "session"}}
+		session := &corev1.ConfigMap{Namespace: "default", Name: "session"}
 		annotate := func() { session.Annotations = map[string]string{annotation: time.Now().Add(d).Format(time.RFC3339)} }
 		if err := s.Change(ctx, session, annotate); !apierrors.IsNotFound(err) {
 			return err

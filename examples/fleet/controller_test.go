@@ -13,7 +13,6 @@ import (
 	"github.com/go-logr/logr/funcr"
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/klog/v2"
@@ -156,7 +155,7 @@ func TestFleet_keepsItsPodsWhileItsLimitIsNegative(t *testing.T) {
 
 func TestFleet_runsAgainWhenTheNodeOfAPodChanges(t *testing.T) {
 	withCluster(t, func(c *cluster) {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1"}}
+		node := &corev1.Node{Name: "node-1"}
 		c.must(c.Create(c.t.Context(), node))
 		c.set(fleetKind, 1, "")
 		time.Sleep(time.Minute)

@@ -30,11 +30,9 @@ type Limit Fleet
 func newPod(f *Fleet) *corev1.Pod {
 	owner := metav1.NewControllerRef(f, fleetKind)
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			GenerateName:    f.Name + "-",
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx"}}},
+		GenerateName:    f.Name + "-",
+		OwnerReferences: []metav1.OwnerReference{*owner},
+		Spec:            corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "nginx"}}},
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
@@ -14,8 +13,8 @@ import (
 
 func TestRun_survivesFaults(t *testing.T) {
 	owner := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Labels: map[string]string{"podset": ""}},
-		Data:       map[string]string{"image": "nginx", "replicas": "3"},
+		Namespace: "default", Name: "web", Labels: map[string]string{"podset": ""},
+		Data: map[string]string{"image": "nginx", "replicas": "3"},
 	}
 	scaleTo := func(replicas string) harktest.Step {
 		return harktest.ChangeStep("scale to "+replicas, owner, func(c *corev1.ConfigMap) { c.Data["replicas"] = replicas })

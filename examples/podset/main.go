@@ -106,10 +106,8 @@ func isTerminating(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil }
 func newPod(owner *corev1.ConfigMap) *corev1.Pod {
 	controller := metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			GenerateName:    owner.Name + "-",
-			OwnerReferences: []metav1.OwnerReference{*controller},
-		},
+		GenerateName:    owner.Name + "-",
+		OwnerReferences: []metav1.OwnerReference{*controller},
 		Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "main", Image: owner.Data["image"]}},
 		},

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/kube"
@@ -48,8 +47,8 @@ func TestRun_sendsOnlyTheNeededWritesUnderALateWatch(t *testing.T) {
 		}()
 
 		owner := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Labels: map[string]string{"podset": ""}},
-			Data:       map[string]string{"image": "nginx", "replicas": "0"},
+			Namespace: "default", Name: "web", Labels: map[string]string{"podset": ""},
+			Data: map[string]string{"image": "nginx", "replicas": "0"},
 		}
 		must(t, server.Create(ctx, owner))
 		for _, step := range []struct{ replicas, creates, deletes int32 }{{10, 10, 0}, {5, 0, 5}, {10, 5, 0}} {

@@ -16,8 +16,8 @@ import (
 // This test needs no server: hark.NewCache answers the reads, and client-go's fake records the writes.
 func TestReconcile_createsOrDeletesTheDifference(t *testing.T) {
 	owner := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", UID: "1"},
-		Data:       map[string]string{"image": "nginx", "replicas": "2"},
+		Namespace: "shop", Name: "web", UID: "1",
+		Data: map[string]string{"image": "nginx", "replicas": "2"},
 	}
 	pod := func(name string) *corev1.Pod {
 		p := newPod(owner)

@@ -126,7 +126,7 @@ func (r *replica) takeReconciled() sets.Set[hark.Key] {
 func createPods(t *testing.T, server *harktest.Server, n int) []*corev1.Pod {
 	pods := make([]*corev1.Pod, n)
 	for i := range pods {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("team-", i)}}
+		namespace := &corev1.Namespace{Name: fmt.Sprint("team-", i)}
 		must(t, server.Create(t.Context(), namespace))
 
 		pods[i] = newPod(namespace.Name)
@@ -155,14 +155,14 @@ func loadRBAC(server *harktest.Server) error {
 
 func newNode(instanceType string) *corev1.Node {
 	labels := map[string]string{corev1.LabelInstanceTypeStable: instanceType}
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker", Labels: labels}}
+	return &corev1.Node{Name: "worker", Labels: labels}
 }
 
 func resize(node *corev1.Node) { node.Labels[corev1.LabelInstanceTypeStable] = "large" }
 
 func newPod(namespace string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "web"},
+		Namespace: namespace, Name: "web",
 		Spec: corev1.PodSpec{
 			NodeName:   "worker",
 			Containers: []corev1.Container{{Name: "main", Image: "nginx"}},

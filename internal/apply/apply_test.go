@@ -81,7 +81,7 @@ func (f *family) change(object harktest.Object, edit func()) {
 
 func (f *family) child() *corev1.Secret {
 	f.t.Helper()
-	child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"}}
+	child := &corev1.Secret{Namespace: "default", Name: "a"}
 	rig.Must(f.t, f.Get(f.t.Context(), child))
 	return child
 }

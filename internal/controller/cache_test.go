@@ -32,7 +32,7 @@ func selects(t *testing.T, watch hark.Watch) {
 	w := rig.New(t)
 	owner := rig.ConfigMap("owner")
 	rig.Must(t, w.Create(t.Context(), owner))
-	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "other"}}))
+	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{Name: "other"}))
 	for _, s := range []*corev1.Secret{
 		rig.Secret("default", "a", "red"),
 		rig.Secret("default", "b", "blue"),
@@ -176,7 +176,7 @@ func TestWatches_waitsForTheKind(t *testing.T) {
 func TestOwns_runsAClusterScopedOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n"}}
+		node := &corev1.Node{Name: "n"}
 		rig.Must(t, w.Create(t.Context(), node))
 
 		var seen rig.Lines
@@ -216,11 +216,9 @@ func TestGenerationChanged_ignoresStatus(t *testing.T) {
 		synctest.Wait() // a creation during the start may be reconciled twice
 
 		d := &appsv1.Deployment{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:  "default",
-				Name:       "web",
-				Finalizers: []string{"example.com/wait"},
-			},
+			Namespace:  "default",
+			Name:       "web",
+			Finalizers: []string{"example.com/wait"},
 			Spec: appsv1.DeploymentSpec{
 				Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
 				Template: corev1.PodTemplateSpec{
@@ -325,11 +323,11 @@ func TestWatches_filterUpdates(t *testing.T) {
 		}))
 		synctest.Wait() // a creation during the start may be reconciled twice
 
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		s := &corev1.Secret{
 			Namespace:  "default",
 			Name:       "s",
 			Finalizers: []string{"example.com/wait"},
-		}}
+		}
 		s.OwnerReferences = []metav1.OwnerReference{
 			*metav1.NewControllerRef(&metav1.ObjectMeta{Name: "owner", UID: "u"},
 				corev1.SchemeGroupVersion.WithKind("ConfigMap")),
@@ -495,7 +493,7 @@ func TestNamespaces_needNoRequestForAllOfThem(t *testing.T) {
 		w := rig.New(t)
 		for _, namespace := range []string{"a", "b", "c", "d"} {
 			rig.Must(t, w.Create(t.Context(), &corev1.Namespace{
-				ObjectMeta: metav1.ObjectMeta{Name: namespace},
+				Name: namespace,
 			}))
 			rig.Must(t, w.Create(t.Context(), rig.Secret(namespace, "s", "red")))
 		}

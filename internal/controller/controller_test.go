@@ -334,11 +334,11 @@ func TestOwns_runsTheOwner(t *testing.T) {
 		seen.Want(t, "first 0, second 0")
 
 		ownedBy := func(owners ...metav1.OwnerReference) *corev1.Secret {
-			return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+			return &corev1.Secret{
 				Namespace:       "default",
 				Name:            "owned",
 				OwnerReferences: owners,
-			}}
+			}
 		}
 		reference := func(m *corev1.ConfigMap, group string) metav1.OwnerReference {
 			return *metav1.NewControllerRef(m, schema.GroupVersionKind{
@@ -411,13 +411,13 @@ func TestWatches_ofOneKindAddUp(t *testing.T) {
 		synctest.Wait()
 		seen.Want(t, "user") // the filter is for the changed object's own key
 
-		token := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		token := &corev1.Secret{
 			Namespace: "default",
 			Name:      "token",
 			OwnerReferences: []metav1.OwnerReference{
 				*metav1.NewControllerRef(base, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
 			},
-		}}
+		}
 		rig.Must(t, w.Create(t.Context(), token))
 		synctest.Wait()
 		seen.Want(t, "base, user")
@@ -697,7 +697,7 @@ func TestWatches_logsAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+			Namespace: "default", Name: "s",
 		}))
 
 		var log strings.Builder

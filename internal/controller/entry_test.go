@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -25,7 +24,7 @@ import (
 func nodeFor(t *testing.T, w rig.Rig, name, namespace string) {
 	t.Helper()
 	rig.Must(t, w.Create(t.Context(), &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"for": namespace}},
+		Name: name, Labels: map[string]string{"for": namespace},
 	}))
 }
 
@@ -56,7 +55,7 @@ func TestScope_mapsOnlyTheObjectsThatHaveNamedANamespaceWhichEnters(t *testing.T
 		rig.Start(t, hark.New(rig.ManagerIn(w, webTeam), o))
 		rig.Settle(time.Minute)
 		nodeFor(t, w, "late", "comes")
-		rig.Must(t, w.Delete(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "deleted"}}))
+		rig.Must(t, w.Delete(t.Context(), &corev1.Node{Name: "deleted"}))
 		rig.Settle(time.Minute)
 
 		mappings.Store(0)
@@ -119,7 +118,7 @@ func twoTenants(t *testing.T) (rig.Rig, *informer.NamespaceSet) {
 
 func TestScope_losesNoKeyOfAMappingThatCannotReadItsNamespace(t *testing.T) {
 	secret := func() *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "blog", Name: "s"}}
+		return &corev1.Secret{Namespace: "blog", Name: "s"}
 	}
 	afterRead := func(k hark.Key) hark.Watch {
 		return hark.Watches(func(ctx context.Context, c *hark.Cache, s *corev1.Secret) ([]hark.Key, error) {

@@ -60,7 +60,7 @@ func frame(t testing.TB, eventType watch.EventType, object k8sruntime.ProtobufMa
 		t.Fatal(err)
 	}
 
-	unknown := k8sruntime.Unknown{TypeMeta: k8sruntime.TypeMeta{APIVersion: "v1", Kind: "Pod"}, Raw: raw}
+	unknown := k8sruntime.Unknown{APIVersion: "v1", Kind: "Pod", Raw: raw}
 	enveloped, err := unknown.Marshal()
 	if err != nil {
 		t.Fatal(err)
@@ -190,10 +190,10 @@ func updates(t testing.TB, n int) (gate, []io.Reader) {
 		tail.frames = append(tail.frames, frame(t, watch.EventModified, pod))
 	}
 
-	end := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+	end := &corev1.Pod{
 		ResourceVersion: "1000001",
 		Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
-	}}
+	}
 	head.Write(frame(t, protocol.EventBookmark, end))
 
 	g := gate{make(chan struct{}), make(chan struct{})}

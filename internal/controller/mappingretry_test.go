@@ -11,7 +11,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -505,7 +504,7 @@ func TestWatches_repeatsAMappingWhoseObjectHasChangedDuringItsRetry(t *testing.T
 		rig.Start(t, hark.New(rig.ManagerIn(w, set.Namespaces()), o))
 		rig.Settle(6 * time.Second)
 
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node"}}
+		node := &corev1.Node{Name: "node"}
 		rig.Must(t, w.Change(t.Context(), node, func() { node.Labels["for"] = "blog" }))
 		rig.Settle(time.Hour)
 		rig.Must(t, set.Set("shop", "blog"))

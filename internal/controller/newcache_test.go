@@ -56,7 +56,7 @@ func TestNewCache_answersLikeTheCacheOfAController(t *testing.T) {
 		rig.ChildOf(owner, "child"),
 		rig.Secret("default", "b", "blue"),
 		rig.Secret("default", "a", "red"),
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}},
+		&corev1.Node{Name: "a"},
 		&gadget{ObjectMeta: rig.ConfigMap("a").ObjectMeta, Size: 3},
 		rig.NewWidget("a", int64(4)),
 	}, hark.IndexField("team", func(s *corev1.Secret) []string { return []string{s.Labels["team"]} }))

@@ -300,13 +300,13 @@ func TestReplicas_runTheOwnerOfAnOwnedObject(t *testing.T) {
 		for i := range owners {
 			owner := rig.ConfigMap(fmt.Sprintf("m%d", i))
 			rig.Must(t, w.Create(t.Context(), owner))
-			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+			secret := &corev1.Secret{
 				Namespace: "default",
 				Name:      fmt.Sprintf("s%d", i),
 				OwnerReferences: []metav1.OwnerReference{
 					*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
 				},
-			}}
+			}
 			rig.Must(t, w.Create(t.Context(), secret))
 			secrets = append(secrets, secret)
 		}

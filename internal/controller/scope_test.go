@@ -13,7 +13,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -47,18 +46,18 @@ func dividingElector(t *testing.T, w rig.Rig, shards int) *replicas.Elector {
 // webTeam selects the namespace.
 func createTenant(t *testing.T, w rig.Rig, name string, labelled bool) {
 	t.Helper()
-	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{Name: name}))
 	rig.Must(t, w.Create(t.Context(), mapIn(name)))
 	labelTenant(t, w, name, labelled)
 }
 
 func mapIn(namespace string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "a"}}
+	return &corev1.ConfigMap{Namespace: namespace, Name: "a"}
 }
 
 func labelTenant(t *testing.T, w rig.Rig, name string, labelled bool) {
 	t.Helper()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	namespace := &corev1.Namespace{Name: name}
 	rig.Must(t, w.Change(t.Context(), namespace, func() {
 		namespace.Labels = nil
 		if labelled {
@@ -123,10 +122,10 @@ func inEachPlacement(t *testing.T, test func(*testing.T, rig.Rig)) {
 			synctest.Test(t, func(t *testing.T) {
 				w := rig.New(t)
 				for n := range others {
-					namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+					namespace := &corev1.Namespace{
 						Name:   fmt.Sprint("other-", n),
 						Labels: map[string]string{"team": "web"},
-					}}
+					}
 					rig.Must(t, w.Create(t.Context(), namespace))
 				}
 				if name == "roles only" {
@@ -383,9 +382,9 @@ func TestScope_losesNoChangeDuringTheListOfANamespace(t *testing.T) {
 func TestScope_runsTheReadersInOtherNamespaces(t *testing.T) {
 	inEachPlacement(t, func(t *testing.T, w rig.Rig) {
 		createTenant(t, w, "reader", true)
-		rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "read"}}))
+		rig.Must(t, w.Create(t.Context(), &corev1.Namespace{Name: "read"}))
 		rig.Must(t, w.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "read", Name: "s"},
+			Namespace: "read", Name: "s",
 		}))
 
 		var seen rig.Lines

@@ -35,7 +35,7 @@ func TestController_runsOnlyKeysOfItsNamespace(t *testing.T) {
 
 				for _, namespace := range []string{"shop", "web"} {
 					rig.Must(t, w.Create(t.Context(), &corev1.Namespace{
-						ObjectMeta: metav1.ObjectMeta{Name: namespace},
+						Name: namespace,
 					}))
 					m := rig.ConfigMap("m")
 					m.Namespace = namespace

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/dash"
@@ -23,7 +22,7 @@ import (
 
 // createIn creates a namespace with the ConfigMaps app-0 and so on.
 func (w *world) createIn(namespace string, n int, do string) {
-	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+	w.create(&corev1.Namespace{Name: namespace})
 	for i := range n {
 		m := configMap(fmt.Sprint("app-", i), do)
 		m.Namespace = namespace

@@ -57,12 +57,12 @@ func TestDashboard_forgetsAnUnwatchedChild(t *testing.T) {
 
 				own := kubernetes.NewForConfigOrDie(w.client.Config()).CoreV1().Secrets("shop")
 				other := kubernetes.NewForConfigOrDie(w.server.Config()).CoreV1().Secrets("shop")
-				child := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+				child := &corev1.Secret{
 					Name: "db",
 					OwnerReferences: []metav1.OwnerReference{
 						*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
 					},
-				}}
+				}
 				if _, err := own.Create(t.Context(), child, metav1.CreateOptions{}); err != nil {
 					t.Fatal(err)
 				}

@@ -60,7 +60,7 @@ func newWorld(t *testing.T, o dash.Options, objects ...harktest.Object) *world {
 	return w
 }
 
-func shop() *corev1.Namespace { return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}} }
+func shop() *corev1.Namespace { return &corev1.Namespace{Name: "shop"} }
 
 func (w *world) create(objects ...harktest.Object) {
 	for _, o := range objects {
@@ -121,8 +121,8 @@ func (w *world) reconcile(
 
 func configMap(name, do string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name},
-		Data:       map[string]string{"do": do},
+		Namespace: "shop", Name: name,
+		Data: map[string]string{"do": do},
 	}
 }
 
@@ -705,12 +705,10 @@ func TestDashboard_findsTheKeyThatRunsInALoop(t *testing.T) {
 func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:   "shop",
-				Name:        "a",
-				Annotations: map[string]string{"copy": "old-password"},
-			},
-			Data: map[string][]byte{"password": []byte("old-password")},
+			Namespace:   "shop",
+			Name:        "a",
+			Annotations: map[string]string{"copy": "old-password"},
+			Data:        map[string][]byte{"password": []byte("old-password")},
 		}
 		w := newWorld(t, dash.Options{}, secret)
 		run(w, hark.Options[corev1.Secret]{
@@ -761,8 +759,8 @@ func TestDashboard_neverShowsValuesOfSecrets(t *testing.T) {
 func TestDashboard_hidesValuesOfSecretsThatAreRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"},
-			Data:       map[string][]byte{"password": []byte("hunter22")},
+			Namespace: "shop", Name: "login",
+			Data: map[string][]byte{"password": []byte("hunter22")},
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}
@@ -793,8 +791,8 @@ func TestDashboard_hidesOldValuesOfSecrets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				secret := &corev1.Secret{
-					ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"},
-					Data:       map[string][]byte{"password": []byte("old-password")},
+					Namespace: "shop", Name: "a",
+					Data: map[string][]byte{"password": []byte("old-password")},
 				}
 				w := newWorld(t, dash.Options{}, secret)
 				run(w, hark.Options[corev1.Secret]{
@@ -866,7 +864,7 @@ func TestDashboard_listsTheLastDroppedChangesOnce(t *testing.T) {
 		}
 		// This Secret has the key of the ConfigMap, but must not appear on its
 		// page.
-		w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "a"}})
+		w.create(&corev1.Secret{Namespace: "shop", Name: "a"})
 		rig.Settle(time.Second)
 
 		// The dashboard keeps the last 8 dropped changes of a key.
@@ -911,7 +909,7 @@ func TestDashboard_keepsTheCauseOfAFailureAmongManyDroppedChanges(t *testing.T) 
 func TestDashboard_saysHowLongABacklogWillLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var objects []harktest.Object
-		for _, name := range strings.Split("abcdefghijkl", "") {
+		for name := range strings.SplitSeq("abcdefghijkl", "") {
 			objects = append(objects, configMap(name, ""))
 		}
 		w := newWorld(t, dash.Options{}, objects...)
@@ -1004,8 +1002,8 @@ func TestDashboard_showsOneLineForEachCauseOfErrors(t *testing.T) {
 func TestDashboard_groupsPanicsAndHidesTheirSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", ""), configMap("b", ""), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "login"},
-			Data:       map[string][]byte{"password": []byte("hunter22")},
+			Namespace: "shop", Name: "login",
+			Data: map[string][]byte{"password": []byte("hunter22")},
 		})
 		o := w.settings()
 		o.Watches = []hark.Watch{hark.Reads[corev1.Secret]()}

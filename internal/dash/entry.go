@@ -69,19 +69,17 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 		loop:         k.Loop,
 		stack:        k.Stack,
 		failingSince: k.Since,
-		Key: dashapi.Key{
-			Kind:    kind,
-			State:   string(k.State),
-			Since:   k.Since,
-			Tries:   k.Tries,
-			Error:   truncate(k.Error),
-			Next:    k.Next,
-			Holder:  k.Holder,
-			Failing: k.Failing,
-			Stuck:   k.Stuck,
-			Wait:    k.Wait.Seconds(),
-			Limited: k.Limited,
-		},
+		Kind:         kind,
+		State:        string(k.State),
+		Since:        k.Since,
+		Tries:        k.Tries,
+		Error:        truncate(k.Error),
+		Next:         k.Next,
+		Holder:       k.Holder,
+		Failing:      k.Failing,
+		Stuck:        k.Stuck,
+		Wait:         k.Wait.Seconds(),
+		Limited:      k.Limited,
 	}
 
 	switch k.State {
@@ -139,12 +137,10 @@ func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
 // that the controller has no work for it.
 func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 	k := keyEntry{
-		name: name,
-		Key: dashapi.Key{
-			Kind:          s.status.ObjectKind,
-			State:         done,
-			MissingObject: s.missingObjectOf(name),
-		},
+		name:          name,
+		Kind:          s.status.ObjectKind,
+		State:         done,
+		MissingObject: s.missingObjectOf(name),
 	}
 	if s.status.State == notStarted {
 		// The object is not done: its first run is still to come.

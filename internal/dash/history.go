@@ -88,18 +88,16 @@ type finishedRun struct {
 // newFinishedRun converts a reconcile, except for its causes.
 func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 	run := &finishedRun{
-		key:    keptKey(ended.Item),
-		failed: ended.Err != nil,
-		next:   ended.Next,
-		loop:   ended.Loop,
-		Run: dashapi.Run{
-			Try:      ended.Tries,
-			Started:  ended.Started,
-			Ended:    ended.Started.Add(ended.Duration),
-			Waited:   ended.Waited.Seconds(),
-			Duration: ended.Duration.Seconds(),
-			Outcome:  ended.Outcome.String(),
-		},
+		key:      keptKey(ended.Item),
+		failed:   ended.Err != nil,
+		next:     ended.Next,
+		loop:     ended.Loop,
+		Try:      ended.Tries,
+		Started:  ended.Started,
+		Ended:    ended.Started.Add(ended.Duration),
+		Waited:   ended.Waited.Seconds(),
+		Duration: ended.Duration.Seconds(),
+		Outcome:  ended.Outcome.String(),
 	}
 
 	// Asking a redact.Error for its text starts the search for Secrets, which
@@ -163,11 +161,9 @@ type runCause struct {
 // retry and the delay of a RequeueAfter are derived. h may be nil.
 func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *runCause {
 	c := &runCause{
-		Cause: dashapi.Cause{
-			Type:   string(cause.Reason),
-			Time:   cause.Queued,
-			Merged: cause.Merged,
-		},
+		Type:     string(cause.Reason),
+		Time:     cause.Queued,
+		Merged:   cause.Merged,
 		received: cause.Received,
 	}
 

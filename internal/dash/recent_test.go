@@ -37,10 +37,10 @@ func TestRecentSums_keepTheLargestOf10000Names(t *testing.T) {
 
 func TestWriterCounts_estimateAFloodFromASample(t *testing.T) {
 	changeBy := func(manager string) telemetry.Cause {
-		object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		object, err := codec.Encode(&corev1.ConfigMap{
 			Name:          "a",
 			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager}},
-		}})
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,7 @@ package dash
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -122,9 +123,9 @@ func round(x float64) float64 { return float64(int64(x*100+0.5)) / 100 }
 // rate. That is the newest sample that is at least half a sampleInterval old,
 // or else the oldest one. It returns false if there are no samples.
 func rateBaseline(list []sample, now time.Time) (sample, bool) {
-	for i := len(list) - 1; i >= 0; i-- {
-		if now.Sub(list[i].time) >= sampleInterval/2 || i == 0 {
-			return list[i], true
+	for i, l := range slices.Backward(list) {
+		if now.Sub(l.time) >= sampleInterval/2 || i == 0 {
+			return l, true
 		}
 	}
 	return sample{}, false

@@ -712,7 +712,7 @@ func TestInformer_pollsASourceThatCannotWatch(t *testing.T) {
 			client.PrependWatchReactor("*", watcher)
 			began := time.Now()
 			client.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) {
-				list := &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: w.Versions[0]}}
+				list := &corev1.ConfigMapList{ResourceVersion: w.Versions[0]}
 				if time.Since(began) > time.Minute {
 					list.Items = append(list.Items, *contract.Object("a=1"))
 				}

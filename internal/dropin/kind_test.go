@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -138,7 +137,7 @@ func TestInformer_ignoresTheKindThatATypedExampleNames(t *testing.T) {
 		if w.IsHark {
 			newInformer = clientgo.NewSharedIndexInformer
 		}
-		example := &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{Kind: "configmap"}}
+		example := &corev1.ConfigMap{Kind: "configmap"}
 		informer := newInformer(clientgo.ListWatch(w.Client.CoreV1().ConfigMaps(""), nil), example, 0, nil)
 		go informer.RunWithContext(w.Context())
 		synctest.Wait()

@@ -59,7 +59,7 @@ func runInformer(w *contract.World, lw *cache.ListWatch, example runtime.Object)
 func (s *script) list(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
 	s.calls.Add("list")
 	s.onCall(ctx, "list")
-	return &corev1.ConfigMapList{ListMeta: metav1.ListMeta{ResourceVersion: s.version}}, ctx.Err()
+	return &corev1.ConfigMapList{ResourceVersion: s.version}, ctx.Err()
 }
 
 func (s *script) watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {

@@ -41,7 +41,7 @@ func TestTransform_holdsOnlyTheStringsThatItKeeps(t *testing.T) {
 
 		rig.Must(t, w.Informer.SetTransform(func(obj any) (any, error) {
 			whole := obj.(*corev1.ConfigMap)
-			kept := &excerpt{ObjectMeta: metav1.ObjectMeta{Namespace: whole.Namespace, Name: whole.Name}}
+			kept := &excerpt{Namespace: whole.Namespace, Name: whole.Name}
 			for n := 0; n < entries; n += keptEvery {
 				kept.values = append(kept.values, whole.Data[fmt.Sprintf("%02d", n)])
 			}

@@ -36,7 +36,7 @@ func updateVersion(ctx context.Context, dummy *cache.Reflector) {
 type emptySource struct{ informer *SharedIndexInformer }
 
 func (s emptySource) List(metav1.ListOptions) (runtime.Object, error) {
-	return &metav1.List{ListMeta: metav1.ListMeta{ResourceVersion: s.informer.LastSyncResourceVersion()}}, nil
+	return &metav1.List{ResourceVersion: s.informer.LastSyncResourceVersion()}, nil
 }
 
 func (emptySource) Watch(metav1.ListOptions) (apiwatch.Interface, error) {

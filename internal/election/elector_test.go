@@ -221,7 +221,7 @@ func shares(replicas ...*replica) (n []int) {
 // lease returns the Lease of the first shard from the server.
 func (f *fleet) lease() *coordinationv1.Lease {
 	f.t.Helper()
-	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "x"}}
+	l := &coordinationv1.Lease{Namespace: "default", Name: "x"}
 	rig.Must(f.t, f.server.Get(f.t.Context(), l))
 	return l
 }

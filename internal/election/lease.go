@@ -119,7 +119,7 @@ func (c *leaseClient) do(
 	call := c.rest.Put().Name(name)
 	if request.Record.Missing || base == nil {
 		object = &coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name},
+			Namespace: c.namespace, Name: name,
 		}
 		call = c.rest.Post()
 	}

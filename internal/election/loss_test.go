@@ -250,7 +250,7 @@ func TestRun_createsADeletedLeaseAgain(t *testing.T) {
 		terms := len(f.termsOf("a")) + len(f.termsOf("b"))
 		for shard := range f.shards {
 			name := strings.TrimSuffix(fmt.Sprint("x-", shard), "-0")
-			l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}}
+			l := &coordinationv1.Lease{Namespace: "default", Name: name}
 			rig.Must(t, f.server.Delete(t.Context(), l))
 		}
 

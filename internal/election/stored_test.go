@@ -26,7 +26,7 @@ import (
 // putStoredLeases puts the Leases of the test data on the server, and returns them.
 func putStoredLeases(t *testing.T, w rig.Rig) (stored []*coordinationv1.Lease) {
 	rig.Must(t, json.Unmarshal(must.Get(os.ReadFile("testdata/leases.json")), &stored))
-	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: stored[0].Namespace}}))
+	rig.Must(t, w.Create(t.Context(), &corev1.Namespace{Name: stored[0].Namespace}))
 	for _, l := range stored {
 		l.ResourceVersion = ""
 		rig.Must(t, w.Create(t.Context(), l.DeepCopy()))

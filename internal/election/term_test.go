@@ -329,9 +329,9 @@ func TestReplicas_useTheClientsTransportWithoutItsRateLimit(t *testing.T) {
 	defer server.Close()
 
 	client, err := kube.New(&rest.Config{
-		Host:            server.URL,
-		TLSClientConfig: rest.TLSClientConfig{Insecure: true},
-		RateLimiter:     flowcontrol.NewFakeNeverRateLimiter(),
+		Host:        server.URL,
+		Insecure:    true,
+		RateLimiter: flowcontrol.NewFakeNeverRateLimiter(),
 	}, kube.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -128,7 +128,7 @@ func TestFailedWrite_causesNoListOfANamespace(t *testing.T) {
 
 			api := w.Clientset().CoreV1().ConfigMaps("default")
 			_, _ = api.Create(t.Context(),
-				&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "a-"}},
+				&corev1.ConfigMap{GenerateName: "a-"},
 				metav1.CreateOptions{})
 			_ = api.DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{})
 

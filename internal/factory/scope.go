@@ -138,7 +138,7 @@ func (f *Factory) acquireScope(r Rule) *sharedScope {
 
 // newScope returns a scope without users. The caller holds mu.
 func (f *Factory) newScope(r Rule) *sharedScope {
-	s := &sharedScope{Scope: scope.Scope{Namespaces: r.Set, Shards: r.Shards}}
+	s := &sharedScope{Namespaces: r.Set, Shards: r.Shards}
 	switch {
 	case r.Names != Names{}:
 		s.Namespaces = scope.NamedNamespaces(r.Names.List())

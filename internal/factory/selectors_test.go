@@ -28,11 +28,11 @@ var testNamespaces = []string{"default", "kube-system", "kube-public"}
 // label lN has one of N+2 values, or is missing. There are more labels than can
 // get an index.
 func drawMap(random *rand.Rand, n int) *corev1.ConfigMap {
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	m := &corev1.ConfigMap{
 		Namespace: testNamespaces[n%3],
 		Name:      fmt.Sprint("m", n),
 		Labels:    map[string]string{},
-	}}
+	}
 	for label := range selectors.MaxLabels + 4 {
 		if value := random.IntN(label + 3); value > 0 {
 			m.Labels[fmt.Sprint("l", label)] = fmt.Sprint(value)

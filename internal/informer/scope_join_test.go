@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -63,7 +62,7 @@ func startSharing(t *testing.T, interceptors ...flaky.Interceptor) *sharing {
 }
 
 func configMap(k watch.Key) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name}}
+	return &corev1.ConfigMap{Namespace: k.Namespace, Name: k.Name}
 }
 
 // freezeSharedWatch stops the data of the open watch for all namespaces. Later requests work.

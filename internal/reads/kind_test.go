@@ -42,7 +42,7 @@ func update(t testing.TB, before, after labels.Set) informer.Event {
 	t.Helper()
 	encode := func(set labels.Set) *wire.Object {
 		object, err := codec.Encode(&metav1.PartialObjectMetadata{
-			ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: set},
+			Name: "x", Labels: set,
 		})
 		if err != nil {
 			t.Fatal(err)

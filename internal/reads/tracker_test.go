@@ -23,7 +23,7 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-func keyNamed(name string) resourcekey.Key { return resourcekey.Key{Key: watch.Key{Name: name}} }
+func keyNamed(name string) resourcekey.Key { return resourcekey.Key{Name: name} }
 
 func TestTracker_allocatesNothingForRepeatedReads(t *testing.T) {
 	tracker := New(nil)
@@ -132,7 +132,7 @@ func TestTracker_agreesWithAModel(t *testing.T) {
 
 // creationOf returns the event for a new object.
 func creationOf(t *testing.T, name string) informer.Event {
-	object, err := codec.Encode(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	object, err := codec.Encode(&metav1.PartialObjectMetadata{Name: name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -295,7 +295,7 @@ func TestReaders_asksFewOfManyLists(t *testing.T) {
 		}
 
 		object, err := codec.Encode(&metav1.PartialObjectMetadata{
-			ObjectMeta: metav1.ObjectMeta{Name: "x", Labels: labels.Set{"app": "web", "site": "s7"}},
+			Name: "x", Labels: labels.Set{"app": "web", "site": "s7"},
 		})
 		if err != nil {
 			t.Fatal(err)

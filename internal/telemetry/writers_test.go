@@ -24,10 +24,10 @@ func ownedBy(t *testing.T, manager, fields string) *wire.Object {
 	if err := set.UnmarshalJSON([]byte(fields)); err != nil {
 		t.Fatal(err)
 	}
-	object, err := codec.Encode(&corev1.Service{ObjectMeta: metav1.ObjectMeta{
+	object, err := codec.Encode(&corev1.Service{
 		Name:          "a",
 		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: manager, Time: &metav1.Time{Time: time.Unix(1e9, 0)}, FieldsV1: &set}},
-	}})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,8 +86,8 @@ type entries = []metav1.ManagedFieldsEntry
 func update(t *testing.T, encoding wire.Encoding, before, after entries) *telemetry.Cause {
 	version := func(fields entries, value string) *wire.Object {
 		return wiretest.Encode(t, encoding, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Name: "a", ManagedFields: fields},
-			Data:       map[string]string{"a": value},
+			Name: "a", ManagedFields: fields,
+			Data: map[string]string{"a": value},
 		})
 	}
 	return oneWrite(version(before, "old"), version(after, "new"))

@@ -49,7 +49,7 @@ func TestOwnWrites_areReadUnderASelectorThatNamesAnObject(t *testing.T) {
 		rig.Settle(time.Minute)
 
 		event := &corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Name: "a"},
+			Name:           "a",
 			InvolvedObject: corev1.ObjectReference{Namespace: "default"},
 			Source:         corev1.EventSource{Component: "kubelet"},
 		}

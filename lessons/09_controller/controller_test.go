@@ -254,7 +254,7 @@ func (f *fixture) wantLines(want ...string) {
 func deployment(name, label string) *appsv1.Deployment {
 	app := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: map[string]string{minReplicasLabel: label}},
+		Namespace: "default", Name: name, Labels: map[string]string{minReplicasLabel: label},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(int32(1)),
 			Selector: &metav1.LabelSelector{MatchLabels: app},

@@ -79,12 +79,10 @@ func scaleUp(
 	// 请求带着读到的版本：如果对象已经变了，服务器返回 409，这个 key 会重试。
 	// 所以旧缓存不会覆盖别人的修改。
 	scale := &autoscalingv1.Scale{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       d.Namespace,
-			Name:            d.Name,
-			ResourceVersion: d.ResourceVersion,
-		},
-		Spec: autoscalingv1.ScaleSpec{Replicas: minimum},
+		Namespace:       d.Namespace,
+		Name:            d.Name,
+		ResourceVersion: d.ResourceVersion,
+		Spec:            autoscalingv1.ScaleSpec{Replicas: minimum},
 	}
 	_, err = api.Deployments(d.Namespace).UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{})
 	if err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -30,7 +29,7 @@ func TestCollector_countsWaitingKeysAsNoReconciles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
+			Namespace: "default", Name: "a",
 		}))
 		collector, registry := newCollector(t)
 		manager := w.ManagerWith(hark.ManagerOptions{Observers: []observe.Observer{collector}})
@@ -98,7 +97,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		for _, name := range []string{"good", "bad", "hopeless", "later", "slow"} {
 			rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+				Namespace: "default", Name: name,
 			}))
 		}
 
@@ -257,7 +256,7 @@ func TestCollector_countsRetriesOfControllersWithOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
 		rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a"},
+			Namespace: "default", Name: "a",
 		}))
 		collector, registry := newCollector(t)
 

@@ -13,7 +13,6 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -28,12 +27,10 @@ func TestObserver_makesLinkedSpansWithoutValuesOfSecrets(t *testing.T) {
 		changing, change := provider.Tracer("test").Start(t.Context(), "change")
 		w := rig.New(t)
 		if err := w.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:   "default",
-				Name:        "a",
-				Annotations: tracing.Annotate(changing, nil),
-			},
-			Data: map[string][]byte{"password": []byte("hunter22")},
+			Namespace:   "default",
+			Name:        "a",
+			Annotations: tracing.Annotate(changing, nil),
+			Data:        map[string][]byte{"password": []byte("hunter22")},
 		}); err != nil {
 			t.Fatal(err)
 		}

@@ -174,13 +174,13 @@ func TestCase24_DeletionsReachAControllerByKey(t *testing.T) {
 		owner := rig.ConfigMap("owner", "n", "1")
 		rig.Must(t, w.Create(t.Context(), owner))
 		w.create("gone=1")
-		owned := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+		owned := &corev1.Secret{
 			Namespace: "default",
 			Name:      "owned",
 			OwnerReferences: []metav1.OwnerReference{
 				*metav1.NewControllerRef(owner, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
 			},
-		}}
+		}
 		rig.Must(t, w.Create(t.Context(), owned))
 
 		var runs recorder

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/client/watcherr"
@@ -188,8 +187,8 @@ func TestCase29_OneBadKindDoesNotBlockItsSiblings(t *testing.T) {
 	playAll(t, bothOf, faults, func(t *testing.T, w *world, fault harktest.Fault) {
 		w.create("a=1")
 		rig.Must(t, w.Create(t.Context(), &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
-			Data:       map[string][]byte{"s": make([]byte, 1000)},
+			Namespace: "default", Name: "s",
+			Data: map[string][]byte{"s": make([]byte, 1000)},
 		}))
 		fault.Resource = "secrets"
 		w.Inject(fault)

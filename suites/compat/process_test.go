@@ -126,7 +126,7 @@ func (s *server) second(t *testing.T) *server {
 // config has client-go's dialer, set explicitly: clients without one share their connections.
 func (s *server) config() *rest.Config {
 	return &rest.Config{
-		Host: "https://" + s.address, BearerToken: s.token, QPS: -1, TLSClientConfig: rest.TLSClientConfig{CAFile: s.pem},
+		Host: "https://" + s.address, BearerToken: s.token, QPS: -1, CAFile: s.pem,
 		Dial: (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext,
 	}
 }

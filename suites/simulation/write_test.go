@@ -96,8 +96,8 @@ func (r *replica) drawWrites(call *reconcile, related []state) (writes []*ownWri
 	if r.Owns && !slices.ContainsFunc(related, isManaged) {
 		r.children++
 		child := state{
-			id:      id{children, parent.namespace, fmt.Sprint("managed-", r.children)},
-			content: content{target: parent.name, owner: parent.uid},
+			id:     id{children, parent.namespace, fmt.Sprint("managed-", r.children)},
+			target: parent.name, owner: parent.uid,
 		}
 		writes = append(writes, &ownWrite{
 			sort: pick(r.random, creation, apply),

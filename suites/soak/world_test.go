@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/watch"
@@ -64,12 +63,10 @@ func (w *world) change(n int) {
 		Name:      fmt.Sprintf("m%d", w.rng.IntN(names)),
 	}
 	m := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: k.Namespace,
-			Name:      k.Name,
-			Labels:    map[string]string{"team": teams[w.rng.IntN(len(teams))]},
-		},
-		Data: map[string]string{"n": fmt.Sprint(n)},
+		Namespace: k.Namespace,
+		Name:      k.Name,
+		Labels:    map[string]string{"team": teams[w.rng.IntN(len(teams))]},
+		Data:      map[string]string{"n": fmt.Sprint(n)},
 	}
 
 	_, exists := w.truth[k]
@@ -117,7 +114,7 @@ func (w *world) settle() {
 	}
 
 	up := w.server.GoDown()
-	other := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "other"}}
+	other := &corev1.Secret{Namespace: "default", Name: "other"}
 	if err := w.server.Create(w.t.Context(), other); err != nil {
 		w.t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -30,7 +29,7 @@ func (r *reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if err := r.Get(ctx, request.NamespacedName, &source); err != nil || source.DeletionTimestamp != nil {
 		return ctrl.Result{}, client.IgnoreNotFound(err)
 	}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: source.Namespace, Name: source.Name}}
+	secret := &corev1.Secret{Namespace: source.Namespace, Name: source.Name}
 	done, err := ctrl.CreateOrUpdate(ctx, r.Client, secret, func() error {
 		secret.Annotations = source.Annotations
 		secret.Data = map[string][]byte{"color": []byte(source.Data["color"])}
@@ -47,7 +46,7 @@ func (r *reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 }
 
 func scenario(isCareless bool) harktest.Scenario {
-	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}, Data: map[string]string{"color": "red"}}
+	app := &corev1.ConfigMap{Namespace: "default", Name: "app", Data: map[string]string{"color": "red"}}
 	return harktest.Scenario{
 		Controller: func(ctx context.Context, cfg *rest.Config) error {
 			mgr, err := ctrl.NewManager(cfg, ctrl.Options{

@@ -89,7 +89,7 @@ func leadThroughRefusals(t *testing.T, config *rest.Config, s shape, side side, 
 
 	for range 20 {
 		began := time.Now()
-		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "written-"}}
+		object := &corev1.ConfigMap{GenerateName: "written-"}
 		if _, err := api.CoreV1().ConfigMaps("default").Create(ctx, object, metav1.CreateOptions{}); err != nil {
 			t.Errorf("%s: %v", side, err)
 		}

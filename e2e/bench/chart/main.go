@@ -75,7 +75,7 @@ func drawChart(file string, t texts) error {
 		}
 		relists = append(relists, relist)
 
-		line := &plotter.Line{XYs: points, LineStyle: draw.LineStyle{Color: c.color, Width: 2}}
+		line := &plotter.Line{XYs: points, Color: c.color, Width: 2}
 		p.Add(line)
 		p.Legend.Add(c.title, line)
 	}

@@ -154,11 +154,11 @@ func BenchmarkWrites(b *testing.B) {
 
 func createOwners(b *testing.B, api kubernetes.Interface, namespace string) {
 	_, err := api.CoreV1().Namespaces().Create(b.Context(),
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{})
+		&corev1.Namespace{Name: namespace}, metav1.CreateOptions{})
 	rig.Must(b, err)
 
 	for i := range owners {
-		owner := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("site-", i)}}
+		owner := &corev1.ConfigMap{Name: fmt.Sprint("site-", i)}
 		_, err := api.CoreV1().ConfigMaps(namespace).Create(b.Context(), owner, metav1.CreateOptions{})
 		rig.Must(b, err)
 	}

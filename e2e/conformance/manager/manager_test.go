@@ -40,7 +40,7 @@ func (r *ownedMap) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.Re
 		return ctrl.Result{}, r.Update(ctx, d)
 	}
 
-	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name}}
+	m := &corev1.ConfigMap{Namespace: d.Namespace, Name: d.Name}
 	_, err := controllerutil.CreateOrUpdate(ctx, r.Client, m, func() error {
 		m.Data = map[string]string{"generation": d.ResourceVersion}
 		return controllerutil.SetControllerReference(d, m, r.Scheme())
@@ -77,7 +77,7 @@ func TestHarktest_runsAControllerRuntimeManager(t *testing.T) {
 
 	labels := map[string]string{"app": "web"}
 	web := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Namespace: "default", Name: "web",
 		Spec: appsv1.DeploymentSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -48,7 +47,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	}
 
 	summary := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: request.Namespace, Name: summaryName},
+		Namespace: request.Namespace, Name: summaryName,
 	}
 	_, err = controllerutil.CreateOrUpdate(ctx, r.Client, summary, func() error {
 		summary.Data = data

@@ -49,7 +49,7 @@ func (r reconciler) reconcile(
 
 	configMaps := r.api.CoreV1().ConfigMaps(k.Namespace)
 	if summary == nil {
-		summary = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
+		summary = &corev1.ConfigMap{Name: name, Data: data}
 		_, err = configMaps.Create(ctx, summary, metav1.CreateOptions{})
 	} else if !maps.Equal(summary.Data, data) {
 		summary.Data = data // summary is our own copy, and not the cache's

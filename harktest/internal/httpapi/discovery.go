@@ -134,7 +134,7 @@ func (h *Handler) writeAggregated(w http.ResponseWriter, include func(kind.Group
 
 // aggregatedGroup describes a group in the format of aggregated discovery.
 func aggregatedGroup(g kind.Group) discoveryv2.APIGroupDiscovery {
-	group := discoveryv2.APIGroupDiscovery{ObjectMeta: metav1.ObjectMeta{Name: g.Name}}
+	group := discoveryv2.APIGroupDiscovery{Name: g.Name}
 	for _, v := range g.Versions {
 		version := discoveryv2.APIVersionDiscovery{
 			Version:   v.Name,

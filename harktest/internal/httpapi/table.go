@@ -40,7 +40,7 @@ func encodeTable(
 	r *http.Request, k *kind.Kind, format responseFormat, meta metav1.ListMeta, objects ...*object.Version,
 ) ([]byte, error) {
 	result := metav1.Table{
-		TypeMeta: metav1.TypeMeta{APIVersion: "meta.k8s.io/v1", Kind: "Table"},
+		APIVersion: "meta.k8s.io/v1", Kind: "Table",
 		ListMeta: meta,
 		Rows:     []metav1.TableRow{},
 	}

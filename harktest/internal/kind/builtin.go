@@ -258,7 +258,7 @@ func (e builtinEntry) toKind(groupVersion schema.GroupVersion) *Kind {
 	}
 	k.GVK = groupVersion.WithKind(kindName)
 
-	for _, feature := range strings.Fields(e.features) {
+	for feature := range strings.FieldsSeq(e.features) {
 		k.enableFeature(feature)
 	}
 	k.addUniqueFeatures()

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 
@@ -24,14 +23,12 @@ func podKind() *kind.Kind { return kinds.ByResource(corev1.SchemeGroupVersion.Wi
 func samplePod(random *rand.Rand) *corev1.Pod {
 	text := func(n int) string { return strings.Repeat("x", random.IntN(n)) }
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       "ns",
-			Name:            "p" + text(200),
-			UID:             "uid",
-			ResourceVersion: fmt.Sprint(random.Uint64N(1 << random.IntN(40))),
-			Annotations:     map[string]string{"a": text(400), `"resourceVersion":"7"`: "trap"},
-			Labels:          map[string]string{"l": text(5)},
-		},
+		Namespace:       "ns",
+		Name:            "p" + text(200),
+		UID:             "uid",
+		ResourceVersion: fmt.Sprint(random.Uint64N(1 << random.IntN(40))),
+		Annotations:     map[string]string{"a": text(400), `"resourceVersion":"7"`: "trap"},
+		Labels:          map[string]string{"l": text(5)},
 		Spec: corev1.PodSpec{
 			NodeName:   text(10),
 			Containers: []corev1.Container{{Name: "c", Image: text(30)}},
@@ -69,7 +66,7 @@ func TestPack_keepsTheContent(t *testing.T) {
 func TestEnvelope_equalsTheSerializersOutput(t *testing.T) {
 	for _, obj := range []runtime.Object{
 		samplePod(rand.New(rand.NewPCG(3, 4))),
-		&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "d"}},
+		&appsv1.Deployment{Name: "d"},
 	} {
 		gvk := kinds.ByObject(obj).GVK
 		raw, err := encodeProtobuf(obj)

@@ -82,8 +82,7 @@ func (s Schemas) Add(t reflect.Type) string {
 // not pointers, and have neither omitempty nor omitzero.
 func (s Schemas) addFields(t reflect.Type, properties Schema) (required []any) {
 	docs := docsOf(t)
-	for i := range t.NumField() {
-		field := t.Field(i)
+	for field := range t.Fields() {
 		name, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if !field.IsExported() || name == "-" {
 			continue

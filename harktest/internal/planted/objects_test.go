@@ -127,7 +127,7 @@ func (c *Cluster) statelessSet(name string, replicas int32) *appsv1.StatefulSet 
 func (c *Cluster) servers(replicas int32) *appsv1.StatefulSet {
 	set := c.statelessSet(clusterName, replicas)
 	set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{{
-		ObjectMeta: metav1.ObjectMeta{Name: "data"},
+		Name: "data",
 		Spec: corev1.PersistentVolumeClaimSpec{
 			Resources: corev1.VolumeResourceRequirements{Requests: c.storage()},
 		},

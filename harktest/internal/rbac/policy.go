@@ -147,7 +147,7 @@ var everything = []rbacv1.PolicyRule{
 func (p *Policy) AssumeDefaultRoles() {
 	for _, name := range []string{"cluster-admin", "admin", "edit", "view"} {
 		if _, exists := p.rules[role{name: name}]; !exists {
-			p.Add(&rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: name}, Rules: everything})
+			p.Add(&rbacv1.ClusterRole{Name: name, Rules: everything})
 		}
 	}
 }

@@ -33,7 +33,7 @@ var undeletableNamespaces = []string{
 // process would take longer than the rest of the server's start.
 func (s *Service) CreateNamespaces(names ...string) error {
 	for _, name := range names {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		namespace := &corev1.Namespace{Name: name}
 		t := Target{Kind: s.kinds.ByObject(namespace)}
 		if _, err := s.Create(t, namespace, WriteOptions{skipDefaultAndTrack: true}); err != nil {
 			return err

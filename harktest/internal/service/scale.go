@@ -59,14 +59,12 @@ func scaleOf(k *kind.Kind, obj runtime.Object) (*autoscalingv1.Scale, error) {
 
 	m := metadataOf(obj)
 	scale := &autoscalingv1.Scale{
-		TypeMeta: metav1.TypeMeta{APIVersion: "autoscaling/v1", Kind: "Scale"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name:              m.GetName(),
-			Namespace:         m.GetNamespace(),
-			UID:               m.GetUID(),
-			ResourceVersion:   m.GetResourceVersion(),
-			CreationTimestamp: m.GetCreationTimestamp(),
-		},
+		APIVersion: "autoscaling/v1", Kind: "Scale",
+		Name:              m.GetName(),
+		Namespace:         m.GetNamespace(),
+		UID:               m.GetUID(),
+		ResourceVersion:   m.GetResourceVersion(),
+		CreationTimestamp: m.GetCreationTimestamp(),
 	}
 
 	scale.Spec.Replicas = int32At(fields, k.Scale.Spec)

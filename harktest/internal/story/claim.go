@@ -83,8 +83,8 @@ func mountClaim(pod *corev1.Pod, volumeName, claimName string) {
 
 	source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimName}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
-		Name:         volumeName,
-		VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source},
+		Name:                  volumeName,
+		PersistentVolumeClaim: source,
 	})
 }
 

@@ -213,13 +213,11 @@ func (s *Story) createReplicaSet(d *appsv1.Deployment, name, hash string, revisi
 
 	owner := metav1.NewControllerRef(d, deploymentKind)
 	set := &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:            name,
-			Namespace:       d.Namespace,
-			Labels:          withHash(d.Spec.Template.Labels),
-			Annotations:     map[string]string{revisionAnnotation: strconv.Itoa(revision)},
-			OwnerReferences: []metav1.OwnerReference{*owner},
-		},
+		Name:            name,
+		Namespace:       d.Namespace,
+		Labels:          withHash(d.Spec.Template.Labels),
+		Annotations:     map[string]string{revisionAnnotation: strconv.Itoa(revision)},
+		OwnerReferences: []metav1.OwnerReference{*owner},
 		Spec: appsv1.ReplicaSetSpec{
 			Replicas:        new(*d.Spec.Replicas),
 			Selector:        d.Spec.Selector.DeepCopy(),

@@ -43,7 +43,7 @@ func TestReconcileDeployment_doesNotObserveAConcurrentChange(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+			d := &appsv1.Deployment{Namespace: "default", Name: "web"}
 			d.Spec.Selector, d.Spec.Template = webPods()
 			ref := refTo(deploymentResource, d)
 

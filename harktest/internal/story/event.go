@@ -22,10 +22,8 @@ func (s *Story) recordEvent(
 ) {
 	apiVersion, kind := gvk.ToAPIVersionAndKind()
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:      s.nextEventName(about.GetName()),
-			Namespace: about.GetNamespace(),
-		},
+		Name:      s.nextEventName(about.GetName()),
+		Namespace: about.GetNamespace(),
 		InvolvedObject: corev1.ObjectReference{
 			Kind:            kind,
 			APIVersion:      apiVersion,

@@ -95,8 +95,8 @@ func (s *Story) schedulePod(ref Ref, pod *corev1.Pod) time.Duration {
 	node := s.nodes[s.nextNode%len(s.nodes)]
 	s.nextNode++
 	binding := &corev1.Binding{
-		ObjectMeta: metav1.ObjectMeta{Name: pod.Name, UID: pod.UID},
-		Target:     corev1.ObjectReference{Kind: "Node", Name: node},
+		Name: pod.Name, UID: pod.UID,
+		Target: corev1.ObjectReference{Kind: "Node", Name: node},
 	}
 	bound := s.recordWrite(s.cluster.Bind(ref, binding))
 	if bound {

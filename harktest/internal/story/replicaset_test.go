@@ -5,12 +5,11 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
 func TestReconcileReplicaSet_doesNotObserveAConcurrentChange(t *testing.T) {
-	set := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"}}
+	set := &appsv1.ReplicaSet{Namespace: "default", Name: "web"}
 	set.Spec.Selector, set.Spec.Template = webPods()
 	ref := refTo(replicaSetResource, set)
 

@@ -23,7 +23,7 @@ func serve(t *testing.T, handle http.HandlerFunc) *rest.Config {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	t.Cleanup(server.Close)
-	return &rest.Config{Host: server.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+	return &rest.Config{Host: server.URL, Insecure: true}
 }
 
 func get(t *testing.T, config *rest.Config, header http.Header) *http.Response {

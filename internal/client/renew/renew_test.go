@@ -259,7 +259,7 @@ func TestCredentials_leaveAWebSocketToItsOwnTransport(t *testing.T) {
 	upgrader := roundTripperFunc(func(*http.Request) (*http.Response, error) { return nil, untrusted })
 	config := &rest.Config{Host: s.URL}
 	Credentials(config, func() (*rest.Config, error) {
-		return &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}, nil
+		return &rest.Config{Host: s.URL, Insecure: true}, nil
 	})
 
 	request := must.Get(http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, nil))
@@ -316,8 +316,8 @@ func TestCredentials_replaceClientCertificates(t *testing.T) {
 	user := func(name string) *rest.Config {
 		certificate, key := certificateOf(t, name)
 		return &rest.Config{
-			Host:            s.URL,
-			TLSClientConfig: rest.TLSClientConfig{Insecure: true, CertData: certificate, KeyData: key},
+			Host:     s.URL,
+			Insecure: true, CertData: certificate, KeyData: key,
 		}
 	}
 	config := user("old")
@@ -352,7 +352,7 @@ func TestCredentials_keepARenewedCertificateWhenTheTokenChanges(t *testing.T) {
 	defer s.Close()
 
 	synctest.Test(t, func(t *testing.T) {
-		config := &rest.Config{Host: s.URL, TLSClientConfig: rest.TLSClientConfig{Insecure: true}}
+		config := &rest.Config{Host: s.URL, Insecure: true}
 		config.CertData, config.KeyData = certificateOf(t, "old")
 		loaded := rest.CopyConfig(config)
 		loaded.CertData, loaded.KeyData = certificateOf(t, "new")

@@ -79,7 +79,7 @@ func TestCredentials_applyARepeatedWriteOnceAndShowItInTheCache(t *testing.T) {
 			// A new clientset begins with the old credentials. A generated name would
 			// let the server apply the write twice.
 			api := kubernetes.NewForConfigOrDie(w.Client.Config()).CoreV1().ConfigMaps("default")
-			object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "a-"}}
+			object := &corev1.ConfigMap{GenerateName: "a-"}
 			created, err := api.Create(t.Context(), object, metav1.CreateOptions{})
 			rig.Must(t, err)
 

@@ -28,7 +28,7 @@ func TestController_warnsOnceOfWritesThatItCannotSee(t *testing.T) {
 		return kubernetes.NewForConfigOrDie(config).CoreV1().Secrets("default")
 	}
 	create := func(ctx context.Context, config *rest.Config) error {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{GenerateName: "s-"}}
+		s := &corev1.Secret{GenerateName: "s-"}
 		return rig.ErrorOf(apiOf(config).Create(ctx, s, metav1.CreateOptions{}))
 	}
 	read := func(ctx context.Context, config *rest.Config) error {

@@ -177,7 +177,7 @@ func (n namespace) Has(k Key) bool            { return k.Namespace == string(n) 
 func (n namespace) Namespace() (string, bool) { return string(n), true }
 
 func keyOf(namespace, name string) Key {
-	return Key{Resource: "pods", Key: watch.Key{Namespace: namespace, Name: name}}
+	return Key{Resource: "pods", Namespace: namespace, Name: name}
 }
 
 // The limits of the parked keys in a trial.

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -23,11 +22,9 @@ import (
 func resizeOf(t *testing.T, name string, padding int) *telemetry.Cause {
 	version := func(size string) *wire.Object {
 		return wiretest.Encode(t, wire.Protobuf, &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{
-				Name:        name,
-				Annotations: map[string]string{"padding": strings.Repeat("x", padding)},
-			},
-			Data: map[string]string{"size": size},
+			Name:        name,
+			Annotations: map[string]string{"padding": strings.Repeat("x", padding)},
+			Data:        map[string]string{"size": size},
 		})
 	}
 
@@ -41,7 +38,7 @@ func resizeOf(t *testing.T, name string, padding int) *telemetry.Cause {
 	}
 }
 
-func numberedKey(i int) Key { return Key{Key: watch.Key{Name: fmt.Sprint(i)}} }
+func numberedKey(i int) Key { return Key{Name: fmt.Sprint(i)} }
 
 func TestFights_decodeAnEventOnceForAllItsKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

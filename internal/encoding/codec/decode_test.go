@@ -244,7 +244,7 @@ var (
 )
 
 func TestDecode_setsTheKindOfAStoredGoValue(t *testing.T) {
-	value := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: "7"}}
+	value := &corev1.Pod{Name: "a", ResourceVersion: "7"}
 	stored := flat.Wrap(flat.HeaderOf(value), value)
 
 	for _, into := range []runtime.Object{

@@ -6,14 +6,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
 func TestEncode_keepsTheContent(t *testing.T) {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", UID: "u", ResourceVersion: "7"},
-		Spec:       corev1.PodSpec{NodeName: "n"},
+		Namespace: "ns", Name: "a", UID: "u", ResourceVersion: "7",
+		Spec: corev1.PodSpec{NodeName: "n"},
 	}
 	encoded, err := Encode(pod)
 	if err != nil {

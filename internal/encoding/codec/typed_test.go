@@ -32,8 +32,8 @@ func podReader(t testing.TB, pods ...*corev1.Pod) *wire.ListReader {
 	}
 
 	envelope, err := (&apiruntime.Unknown{
-		TypeMeta: apiruntime.TypeMeta{APIVersion: "v1", Kind: "PodList"},
-		Raw:      raw,
+		APIVersion: "v1", Kind: "PodList",
+		Raw: raw,
 	}).Marshal()
 	if err != nil {
 		t.Fatal(err)

@@ -13,9 +13,9 @@ package jsondecode
 import (
 	"reflect"
 
-	jsonv2 "encoding/json/v2"
-	"encoding/json/jsontext"
 	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"k8s.io/apimachinery/pkg/util/json"
 )
 

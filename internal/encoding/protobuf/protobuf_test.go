@@ -228,9 +228,9 @@ func changes(v reflect.Value) (all []func() (undo func())) {
 			})
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			if v.Field(i).CanSet() {
-				all = append(all, changes(v.Field(i))...)
+		for _, field := range v.Fields() {
+			if field.CanSet() {
+				all = append(all, changes(field)...)
 			}
 		}
 	}
@@ -262,9 +262,7 @@ func TestMatches_noticesEachChangeInAllKinds(t *testing.T) {
 func TestMatches_noticesSubtleChanges(t *testing.T) {
 	huge := resource.MustParse("123456789012345678901234") // it is kept behind a pointer
 	original := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			CreationTimestamp: metav1.Unix(1e9, 0), Labels: map[string]string{"a": "1"},
-		},
+		CreationTimestamp: metav1.Unix(1e9, 0), Labels: map[string]string{"a": "1"},
 		Spec: corev1.PodSpec{Overhead: corev1.ResourceList{"memory": huge}},
 	}
 	data := must.Get(original.Marshal())

@@ -2,6 +2,7 @@ package view
 
 import (
 	"encoding/json"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -221,10 +222,7 @@ func (source) Seed(int64)     {}
 func checkMetadata(t *testing.T, masked, whole *wire.Object) {
 	t.Helper()
 	describe := func(o *wire.Object) []any {
-		labels := map[string]string{}
-		for name, value := range o.Labels().All {
-			labels[name] = value
-		}
+		labels := maps.Collect(o.Labels().All)
 		return []any{o.Key(), o.UID(), o.Version(), o.Deleting(), o.Owner(), labels}
 	}
 	if got, want := describe(masked), describe(whole); !reflect.DeepEqual(got, want) {
@@ -255,11 +253,9 @@ type endpoint struct {
 // have.
 func samplePod() *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Name:        "a",
-			Labels:      map[string]string{"app": "web"},
-			Annotations: map[string]string{"note": "unwanted"},
-		},
+		Name:        "a",
+		Labels:      map[string]string{"app": "web"},
+		Annotations: map[string]string{"note": "unwanted"},
 		Spec: corev1.PodSpec{Priority: new(int32(7)), NodeName: "unwanted", Containers: []corev1.Container{{
 			Name:  "unwanted",
 			Image: "web:1",

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // A base stays in memory after its deletion, so no other namespace may refer to
@@ -20,11 +19,9 @@ func TestCompactor_keepsTheBasesOfASecretInItsNamespace(t *testing.T) {
 		withBase := 0
 		for i := range 100 {
 			secret := &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{
-					Namespace: fmt.Sprint("n", i%3),
-					Name:      fmt.Sprint(i),
-					Labels:    map[string]string{"app": fmt.Sprint(i / 2)},
-				},
+				Namespace: fmt.Sprint("n", i%3),
+				Name:      fmt.Sprint(i),
+				Labels:    map[string]string{"app": fmt.Sprint(i / 2)},
 				Data: map[string][]byte{
 					"ca.crt":   randomWords(1000, 1000),
 					"password": fmt.Append(nil, i),

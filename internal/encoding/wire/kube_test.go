@@ -109,7 +109,7 @@ func samples(tb testing.TB) []protoMarshaler {
 
 	return append(out, deployment, dying, secret, event,
 		&corev1.Node{ObjectMeta: meta("", "node-1"), Status: corev1.NodeStatus{Phase: corev1.NodeRunning}},
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "x"}})
+		&corev1.Namespace{Name: "x"})
 }
 
 // encoded returns an object in the given encoding, without an envelope.

@@ -33,7 +33,7 @@ type ListMeta struct {
 // protobuf. The reader may read more bytes from r than it has returned items
 // for.
 func NewListReader(r io.Reader, encoding Encoding, o Options) *ListReader {
-	l := &ListReader{reader: reader{encoding: encoding, keepManagedFields: o.KeepManagedFields}}
+	l := &ListReader{encoding: encoding, keepManagedFields: o.KeepManagedFields}
 	if encoding == JSON {
 		l.items = &jsonListReader{scanner: newStreamScanner(r, o.maxObjectSize())}
 	} else {

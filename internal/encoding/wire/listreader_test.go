@@ -363,8 +363,8 @@ func checkBadItem(t *testing.T, r *ListReader, item string, offset int, what str
 
 func TestListReader_reportsATruncatedList(t *testing.T) {
 	list := &corev1.ConfigMapList{
-		ListMeta: metav1.ListMeta{ResourceVersion: "7"},
-		Items:    []corev1.ConfigMap{*configMap("a"), *configMap("b")},
+		ResourceVersion: "7",
+		Items:           []corev1.ConfigMap{*configMap("a"), *configMap("b")},
 	}
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		body := listBody(t, encoding, list)

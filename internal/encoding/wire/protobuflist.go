@@ -55,7 +55,7 @@ const (
 )
 
 func newProtobufListReader(r io.Reader, limit int) *protobufListReader {
-	return &protobufListReader{streamWindow: streamWindow{r: r}, limit: limit, end: math.MaxInt64}
+	return &protobufListReader{r: r, limit: limit, end: math.MaxInt64}
 }
 
 func (p *protobufListReader) listMeta() ListMeta { return p.meta }

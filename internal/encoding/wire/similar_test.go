@@ -33,7 +33,7 @@ func siblingPod(i int) protoMarshaler {
 // rootCertificate returns the ConfigMap that Kubernetes creates in each namespace.
 func rootCertificate(i int) protoMarshaler {
 	return &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+		APIVersion: "v1", Kind: "ConfigMap",
 		ObjectMeta: oneOfMany("kube-root-ca.crt", i),
 		Data:       map[string]string{"ca.crt": text(1, 1100)},
 	}
@@ -41,7 +41,7 @@ func rootCertificate(i int) protoMarshaler {
 
 func oddConfigMap(i int) protoMarshaler {
 	return &corev1.ConfigMap{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+		APIVersion: "v1", Kind: "ConfigMap",
 		ObjectMeta: oneOfMany("odd", i),
 		Data:       map[string]string{"setting": text(i+2, i*997%3000)},
 	}
@@ -50,7 +50,7 @@ func oddConfigMap(i int) protoMarshaler {
 // oddPod returns a small pending pod.
 func oddPod(i int) protoMarshaler {
 	pod := &corev1.Pod{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
+		APIVersion: "v1", Kind: "Pod",
 		ObjectMeta: oneOfMany("debug", i),
 	}
 	pod.OwnerReferences = podgen.Pod(0, podgen.Options{}).OwnerReferences

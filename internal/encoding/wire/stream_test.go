@@ -169,11 +169,11 @@ func listBody(tb testing.TB, encoding Encoding, list runtime.Object) []byte {
 }
 
 func podList(tb testing.TB) *corev1.PodList {
-	list := &corev1.PodList{ListMeta: metav1.ListMeta{
+	list := &corev1.PodList{
 		ResourceVersion:    "4711",
 		Continue:           "token\"",
 		RemainingItemCount: new(int64(99)),
-	}}
+	}
 	for _, pod := range pods(tb) {
 		pod.TypeMeta = metav1.TypeMeta{}
 		list.Items = append(list.Items, *pod)
@@ -213,8 +213,8 @@ func TestListReader_readsTheServersEncoding(t *testing.T) {
 func TestListReader_readsAnEmptyList(t *testing.T) {
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		for _, list := range []*appsv1.DeploymentList{
-			{ListMeta: metav1.ListMeta{ResourceVersion: "1"}},
-			{ListMeta: metav1.ListMeta{ResourceVersion: "1"}, Items: []appsv1.Deployment{}},
+			{ResourceVersion: "1"},
+			{ResourceVersion: "1", Items: []appsv1.Deployment{}},
 		} {
 			r := NewListReader(bytes.NewReader(listBody(t, encoding, list)), encoding, Options{})
 			if o, err := r.Next(); err != io.EOF || r.Meta().ResourceVersion != "1" {

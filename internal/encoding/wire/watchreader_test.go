@@ -18,13 +18,13 @@ import (
 
 func bookmark(resourceVersion string, annotations map[string]string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{ResourceVersion: resourceVersion, Annotations: annotations},
+		ResourceVersion: resourceVersion, Annotations: annotations,
 	}
 }
 
 func configMap(name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, ResourceVersion: "5"},
+		Namespace: "default", Name: name, ResourceVersion: "5",
 	}
 }
 

@@ -31,16 +31,17 @@ func (s *Selection) describeNamespaces() string {
 //
 //	pods in namespace "default" (v1, app=web)
 func (s *Selection) Name() string {
-	details := s.Kind().GVR.GroupVersion().String()
+	var details strings.Builder
+	details.WriteString(s.Kind().GVR.GroupVersion().String())
 	for _, selector := range []string{s.options.LabelSelector, s.options.FieldSelector} {
 		if selector != "" {
-			details += ", " + selector
+			details.WriteString(", " + selector)
 		}
 	}
 	if kept := DescribeContent(s.options); kept != "" {
-		details += ", " + kept
+		details.WriteString(", " + kept)
 	}
-	return fmt.Sprintf("%s (%s)", s, details)
+	return fmt.Sprintf("%s (%s)", s, details.String())
 }
 
 // DescribeContent says how much of each object a Source with these options

@@ -42,12 +42,10 @@ func create(t testing.TB, server *harktest.Server, objects ...harktest.Object) {
 
 func newPod(name string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default",
-			Name:      name,
-			Labels:    map[string]string{"app": name},
-		},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
+		Namespace: "default",
+		Name:      name,
+		Labels:    map[string]string{"app": name},
+		Spec:      corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}}},
 	}
 }
 
@@ -418,7 +416,7 @@ func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 	server, client := apiOf(t, harktest.Options{TrackManagedFields: true})
 	one := int32(1)
 	deployment := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Namespace: "default", Name: "web",
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &one,
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
@@ -429,8 +427,8 @@ func TestSource_givesTheSameObjectsInBothEncodings(t *testing.T) {
 		},
 	}
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
-		Data:       map[string][]byte{"k": {0, 255}},
+		Namespace: "default", Name: "s",
+		Data: map[string][]byte{"k": {0, 255}},
 	}
 	create(t, server, newPod("a"), deployment, secret)
 

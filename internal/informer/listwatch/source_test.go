@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/flowcontrol"
 
@@ -27,8 +26,8 @@ import (
 func TestList_readsItemsAndMetadataInBothEncodings(t *testing.T) {
 	both(t, func(t *testing.T, mediaType string) {
 		list := &corev1.PodList{
-			ListMeta: metav1.ListMeta{ResourceVersion: "77", Continue: "next"},
-			Items:    []corev1.Pod{*wiretest.Pod("a", "1"), *wiretest.Pod("b", "2")},
+			ResourceVersion: "77", Continue: "next",
+			Items: []corev1.Pod{*wiretest.Pod("a", "1"), *wiretest.Pod("b", "2")},
 		}
 		client := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", mediaType)

@@ -14,7 +14,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/internal/client/watcherr"
@@ -36,7 +35,7 @@ func open(t testing.TB, client *kube.Client) protocol.Stream {
 }
 
 func bookmark(version string, end bool) *corev1.Pod {
-	b := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ResourceVersion: version}}
+	b := &corev1.Pod{ResourceVersion: version}
 	if end {
 		b.Annotations = map[string]string{"k8s.io/initial-events-end": "true"}
 	}
@@ -334,9 +333,9 @@ func (c *closingBody) Read(p []byte) (int, error) {
 }
 
 func TestClose_freesTheConnectionDuringAReadThatSucceeds(t *testing.T) {
-	body := &closingBody{closeCounter: closeCounter{
+	body := &closingBody{
 		Reader: bytes.NewReader(frames(t, wire.ContentTypeJSON, wiretest.Pod("a", "1"))),
-	}}
+	}
 	client := connect(t, &rest.Config{
 		Host: "server.test",
 		Transport: transport(func(*http.Request) (*http.Response, error) {

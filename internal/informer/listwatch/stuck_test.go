@@ -35,9 +35,9 @@ func TestWatch_endsThoughThePeerReadsNothing(t *testing.T) {
 	go answerFirstRequest(server)
 
 	client := connect(t, &rest.Config{
-		Host:            "https://localhost",
-		TLSClientConfig: rest.TLSClientConfig{Insecure: true},
-		Dial:            func(context.Context, string, string) (net.Conn, error) { return clientEnd, nil },
+		Host:     "https://localhost",
+		Insecure: true,
+		Dial:     func(context.Context, string, string) (net.Conn, error) { return clientEnd, nil },
 	}, kube.Options{})
 	ctx, cancel := context.WithCancel(t.Context())
 	stream, err := New(client, definitionKind, Options{}).Watch(ctx, protocol.WatchOptions{})

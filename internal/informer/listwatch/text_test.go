@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector/protocol"
@@ -24,8 +23,8 @@ func TestList_letsTheStoreCompressConfigMaps(t *testing.T) {
 	}
 
 	item := corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", ResourceVersion: "1"},
-		Data:       map[string]string{"text": text.String()},
+		Namespace: "default", Name: "a", ResourceVersion: "1",
+		Data: map[string]string{"text": text.String()},
 	}
 	body := encode(t, wire.ContentTypeProtobuf, &corev1.ConfigMapList{Items: []corev1.ConfigMap{item}})
 	client := serve(t, func(w http.ResponseWriter, _ *http.Request) {

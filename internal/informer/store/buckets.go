@@ -2,6 +2,7 @@ package store
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"unsafe"
@@ -157,8 +158,8 @@ func (t *bucketTable) setValues(r recordID, values []string) {
 
 	// The new entries come first, so that a bucket in which the record stays is not dropped.
 	var first entryID
-	for at := len(values) - 1; at >= 0; at-- {
-		first = t.addEntry(r, values[at], first)
+	for _, value := range slices.Backward(values) {
+		first = t.addEntry(r, value, first)
 	}
 	for old := t.firstEntry(r); old != 0; {
 		old = t.removeEntry(old)

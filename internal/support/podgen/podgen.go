@@ -239,7 +239,7 @@ func (b *podBuilder) setStatus(pod *corev1.Pod, generationRand *rand.Rand) {
 
 // List returns the body of a list of pods, in protobuf or JSON.
 func List(protobuf bool, pods ...*corev1.Pod) ([]byte, error) {
-	list := corev1.PodList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"}}
+	list := corev1.PodList{APIVersion: "v1", Kind: "PodList"}
 	list.ResourceVersion = "1"
 	for _, pod := range pods {
 		list.Items = append(list.Items, *pod)
@@ -254,8 +254,8 @@ func List(protobuf bool, pods ...*corev1.Pod) ([]byte, error) {
 		return nil, err
 	}
 	unknown := runtime.Unknown{
-		TypeMeta: runtime.TypeMeta{APIVersion: list.APIVersion, Kind: list.Kind},
-		Raw:      raw,
+		APIVersion: list.APIVersion, Kind: list.Kind,
+		Raw: raw,
 	}
 	body, err := unknown.Marshal()
 	return append([]byte("k8s\x00"), body...), err

@@ -24,9 +24,7 @@ const Finalizer = "example.com/ours"
 // selector can match it, and in its data, under the key "for".
 func Secret(namespace, name, team string) *corev1.Secret {
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: name, Labels: map[string]string{"team": team},
-		},
+		Namespace: namespace, Name: name, Labels: map[string]string{"team": team},
 		StringData: map[string]string{"for": team},
 	}
 }
@@ -35,11 +33,11 @@ func Secret(namespace, name, team string) *corev1.Secret {
 // from the server, because the owner reference needs its UID.
 func ChildOf(parent *corev1.ConfigMap, name string) *corev1.Secret {
 	owner := metav1.NewControllerRef(parent, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.Secret{
 		Namespace:       parent.Namespace,
 		Name:            name,
 		OwnerReferences: []metav1.OwnerReference{*owner},
-	}}
+	}
 }
 
 // Widget is a custom resource whose Go type the client's scheme does not have.
@@ -70,7 +68,7 @@ var PodSpec = corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "
 // LargePod returns a Pod of about 5 kB in the namespace default.
 func LargePod(name string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: corev1.PodSpec{Containers: []corev1.Container{
 			{Name: "main", Image: strings.Repeat("large", 1000)},
 		}},

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/internal/support/sleep"
@@ -49,7 +48,7 @@ func NewReplicaGroup(t *testing.T, r Rig, o replicas.Options) *ReplicaGroup {
 	g := &ReplicaGroup{t: t, rig: r, options: o, pending: map[hark.Key]bool{}}
 
 	for i := range groupObjects {
-		Must(t, r.Put(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("team-", i)}}))
+		Must(t, r.Put(&corev1.Namespace{Name: fmt.Sprint("team-", i)}))
 	}
 	g.changeAll()
 	return g

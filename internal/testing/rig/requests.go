@@ -36,9 +36,7 @@ func CreateMany(t *testing.T, r Rig, namespace, prefix string, n int) {
 // at once.
 func CreatePod(t *testing.T, r Rig, namespace, name string) {
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: name, Labels: map[string]string{"app": name},
-		},
+		Namespace: namespace, Name: name, Labels: map[string]string{"app": name},
 		Spec: PodSpec,
 	}
 	pod.Spec.NodeName = "node"
@@ -48,7 +46,7 @@ func CreatePod(t *testing.T, r Rig, namespace, name string) {
 // Evict evicts a Pod with r.Clientset, so that Hark sees the response.
 func Evict(ctx context.Context, r Rig, namespace, name string) error {
 	return r.Clientset().CoreV1().Pods(namespace).EvictV1(ctx, &policyv1.Eviction{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 	})
 }
 
@@ -56,7 +54,7 @@ func Evict(ctx context.Context, r Rig, namespace, name string) error {
 func CreateDeployment(t *testing.T, api appsv1client.DeploymentInterface) *appsv1.Deployment {
 	labels := map[string]string{"app": "a"}
 	d, err := api.Create(t.Context(), &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "a", Finalizers: []string{"example.com/x"}},
+		Name: "a", Finalizers: []string{"example.com/x"},
 		Spec: appsv1.DeploymentSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: PodSpec},
@@ -71,8 +69,8 @@ func UpdateScale(
 	ctx context.Context, api appsv1client.DeploymentInterface, d *appsv1.Deployment, n int32,
 ) error {
 	scale := &autoscalingv1.Scale{
-		ObjectMeta: metav1.ObjectMeta{Name: d.Name},
-		Spec:       autoscalingv1.ScaleSpec{Replicas: n},
+		Name: d.Name,
+		Spec: autoscalingv1.ScaleSpec{Replicas: n},
 	}
 	return ErrorOf(api.UpdateScale(ctx, d.Name, scale, metav1.UpdateOptions{}))
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -136,8 +135,8 @@ func Must(t testing.TB, err error) {
 // a server. data has keys and values in turn.
 func ConfigMap(name string, data ...string) *corev1.ConfigMap {
 	m := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-		Data:       map[string]string{},
+		Namespace: "default", Name: name,
+		Data: map[string]string{},
 	}
 	for i := 0; i+1 < len(data); i += 2 {
 		m.Data[data[i]] = data[i+1]

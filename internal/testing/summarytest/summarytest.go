@@ -67,7 +67,7 @@ func Check(t *testing.T, run func(ctx context.Context, cfg *rest.Config) error) 
 // runScenario changes the cluster in steps, and checks the summary after each.
 func runScenario(t *testing.T, server *harktest.Server) {
 	summary := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "summary"},
+		Namespace: "default", Name: "summary",
 	}
 	wantSummary := func(when string, want map[string]string) {
 		t.Helper()
@@ -112,8 +112,8 @@ func runScenario(t *testing.T, server *harktest.Server) {
 
 func newService(name string, selector map[string]string) *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-		Spec:       corev1.ServiceSpec{Selector: selector, Ports: []corev1.ServicePort{{Port: 80}}},
+		Namespace: "default", Name: name,
+		Spec: corev1.ServiceSpec{Selector: selector, Ports: []corev1.ServicePort{{Port: 80}}},
 	}
 }
 
@@ -121,7 +121,7 @@ func newService(name string, selector map[string]string) *corev1.Service {
 func newDeployment(name string, replicas int32) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+		Namespace: "default", Name: name,
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: labels},

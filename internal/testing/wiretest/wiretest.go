@@ -41,14 +41,12 @@ func NewObject(t testing.TB, encoding wire.Encoding, raw []byte) *wire.Object {
 // Pod returns a small running Pod, as a server would have stored it.
 func Pod(name, version string) *corev1.Pod {
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default", Name: name, UID: "uid-1", ResourceVersion: version,
-			Labels: map[string]string{"app": name},
-			ManagedFields: []metav1.ManagedFieldsEntry{{
-				Manager: "kubectl", Operation: "Update", FieldsType: "FieldsV1",
-				FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
-			}},
-		},
+		Namespace: "default", Name: name, UID: "uid-1", ResourceVersion: version,
+		Labels: map[string]string{"app": name},
+		ManagedFields: []metav1.ManagedFieldsEntry{{
+			Manager: "kubectl", Operation: "Update", FieldsType: "FieldsV1",
+			FieldsV1: metav1.NewFieldsV1(`{"f:metadata":{}}`),
+		}},
 		Spec: corev1.PodSpec{
 			NodeName:   "node-1",
 			Containers: []corev1.Container{{Name: "c", Image: "nginx:1.27"}},

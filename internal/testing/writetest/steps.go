@@ -279,8 +279,8 @@ func (p *process) podSteps(o Options) []step {
 		{"create a pod again", needsList, create("a", noNode)},
 		{"bind a pod", needsList, func() error {
 			binding := &corev1.Binding{
-				ObjectMeta: metav1.ObjectMeta{Name: "a"},
-				Target:     corev1.ObjectReference{Kind: "Node", Name: "node"},
+				Name:   "a",
+				Target: corev1.ObjectReference{Kind: "Node", Name: "node"},
 			}
 			return api.Bind(ctx, binding, metav1.CreateOptions{})
 		}},
@@ -299,7 +299,7 @@ func (p *process) podSteps(o Options) []step {
 	evict := func(name string, dryRun ...string) func() error {
 		return func() error {
 			return api.EvictV1(ctx, &policyv1.Eviction{
-				ObjectMeta:    metav1.ObjectMeta{Name: name},
+				Name:          name,
 				DeleteOptions: &metav1.DeleteOptions{DryRun: dryRun},
 			})
 		}
@@ -329,8 +329,8 @@ func (p *process) deploymentSteps() []step {
 		}},
 		{"scale", needsWatch, func() error {
 			scale := &autoscalingv1.Scale{
-				ObjectMeta: metav1.ObjectMeta{Name: "a"},
-				Spec:       autoscalingv1.ScaleSpec{Replicas: 7},
+				Name: "a",
+				Spec: autoscalingv1.ScaleSpec{Replicas: 7},
 			}
 			return rig.ErrorOf(api.UpdateScale(ctx, "a", scale, metav1.UpdateOptions{}))
 		}},

@@ -144,7 +144,7 @@ func (d *Detector[T]) Begin(item T, worker string, started time.Time) bool {
 		return false
 	}
 
-	run := &activeRun[T]{Run: Run[T]{Item: item, Started: started}, worker: worker}
+	run := &activeRun[T]{Item: item, Started: started, worker: worker}
 	d.running[item] = run
 	run.watchdog = time.AfterFunc(min(d.stuckAfter(), d.AllBusyAfter), func() { d.inspect(run) })
 	return true

@@ -58,8 +58,10 @@ func TestSummarize(t *testing.T) {
 func TestBuildInformer(t *testing.T) {
 	server := harktest.Start(t)
 	for _, namespace := range []string{"default", "kube-system"} {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "tmp"},
-			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}}}}
+		pod := &corev1.Pod{
+			Namespace: namespace, Name: "tmp",
+			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}}},
+		}
 		if err := server.Create(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +85,7 @@ func TestBuildInformer(t *testing.T) {
 // 练习 4：informer 的回调把 key 加入队列。
 func TestHandler_addsTheKey(t *testing.T) {
 	q := exercise.NewQueue()
-	handler(q).OnAdd(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "tmp"}}, false)
+	handler(q).OnAdd(&corev1.Pod{Namespace: "default", Name: "tmp"}, false)
 	if q.Len() == 0 {
 		t.Skip("练习 4 还没有完成。提示：在 main.go 的 AddFunc 里调用 q.Add(pod.Namespace + \"/\" + pod.Name)")
 	}
@@ -108,7 +110,7 @@ func TestBuildInformer_onHark(t *testing.T) {
 	if !cache.WaitForCacheSync(ctx.Done(), informer.HasSynced) {
 		t.Fatal("informer 一直没有完成第一次 List")
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "tmp"}}
+	pod := &corev1.Pod{Name: "tmp"}
 	if _, err := client.CoreV1().Pods("default").Create(ctx, pod, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

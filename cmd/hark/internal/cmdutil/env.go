@@ -223,11 +223,12 @@ func (env *Env) tempDirFailure(err error) error {
 // CommandLine returns the command that calls hark with args, quoted for a
 // shell.
 func (env *Env) CommandLine(args []string) string {
-	line := env.ProgramName
+	var line strings.Builder
+	line.WriteString(env.ProgramName)
 	for _, word := range args {
-		line += " " + console.Quote(word)
+		line.WriteString(" " + console.Quote(word))
 	}
-	return line
+	return line.String()
 }
 
 // Serve serves HTTP in the background until stop is called. It drops clients

@@ -28,7 +28,7 @@ func authority(key byte) []byte {
 }
 
 func withCAData(ca []byte) *rest.Config {
-	return &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: ca}}
+	return &rest.Config{CAData: ca}
 }
 
 func TestAcceptCA_comparesTheKeysIfBothHaveSome(t *testing.T) {
@@ -50,7 +50,7 @@ func TestAcceptCA_comparesTheKeysIfBothHaveSome(t *testing.T) {
 
 // The CA of a pod is such a file.
 func TestAcceptCA_followsTheOriginalFileIfItIsOverwritten(t *testing.T) {
-	withFile := &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAFile: filepath.Join(t.TempDir(), "ca.crt")}}
+	withFile := &rest.Config{CAFile: filepath.Join(t.TempDir(), "ca.crt")}
 	f := &Flags{Resolved: withFile}
 
 	for _, key := range []byte{1, 2} {

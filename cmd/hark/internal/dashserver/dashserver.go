@@ -18,7 +18,6 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/dash"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/informer/reflector"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -171,11 +170,11 @@ func (s *Server) ShowMissing(ctx context.Context, resource, namespace string, re
 			Namespaced: true, // unknown so far, and assumed
 		},
 		Options: listwatch.Options{Namespace: namespace},
-		Status: informer.Status{Reflector: reflector.Status{
+		Reflector: reflector.Status{
 			Phase:   reflector.PhaseWaiting,
 			Failing: time.Now(),
 			Reason:  &watcherr.Error{Type: watcherr.NotFound, Message: reason.Error()},
-		}},
+		},
 	}
 	s.ShowInformer(ctx, func() telemetry.Informer { return missing })
 }

@@ -402,7 +402,7 @@ func TestBarrier_doesNotTrustAProofThatTheWatchIsBehind(t *testing.T) {
 				f.does(func(ctx context.Context, r *hook.Request) (hook.Result, error) {
 					f.does(nil)
 					f.do(f.server.Create(ctx, childOf(r, "late")))
-					return hook.Result{}, f.server.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "n"}})
+					return hook.Result{}, f.server.Create(ctx, &corev1.Namespace{Name: "n"})
 				})
 				touch()
 				time.Sleep(7 * time.Second)
@@ -474,8 +474,8 @@ func TestBarrier_takesCheckpointsOfANamedSourceByItsName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newRelating(t, settings{Relations: []Relation{Namespace}})
 		for i := range snapshot.MinCheckpointObjects {
-			namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", i)}}
-			secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace.Name, Name: "pull"}}
+			namespace := &corev1.Namespace{Name: fmt.Sprint("n", i)}
+			secret := &corev1.Secret{Namespace: namespace.Name, Name: "pull"}
 			f.do(f.server.Preload(namespace, secret))
 		}
 		f.do(f.server.Create(t.Context(), selectedMap("a")))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -681,7 +680,7 @@ func TestSummary_countsObjectsThatHaveLeftTheSelection(t *testing.T) {
 			server := harktest.StartWith(t, harktest.Options{InMemory: true})
 			object := func(name string, labels map[string]string) *corev1.ConfigMap {
 				return &corev1.ConfigMap{
-					ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, Labels: labels},
+					Namespace: "default", Name: name, Labels: labels,
 				}
 			}
 			client, err := kube.New(server.Config(), kube.Options{})

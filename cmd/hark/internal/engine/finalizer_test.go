@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
@@ -33,9 +32,9 @@ type selecting struct {
 }
 
 func selectedMap(name string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.ConfigMap{
 		Namespace: "default", Name: name, Labels: map[string]string{"on": ""},
-	}}
+	}
 }
 
 // beginFinalized is like beginSelecting with a finalizer, and lets a minute pass.
@@ -63,8 +62,10 @@ func beginSelecting(
 	work func(context.Context, *hook.Request) (hook.Result, error),
 	objects ...*corev1.ConfigMap,
 ) selecting {
-	f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
-	f.world = begin(t, s, work)
+	f := selecting{
+		server: harktest.StartWith(t, harktest.Options{InMemory: true}),
+		world:  begin(t, s, work),
+	}
 	for _, object := range objects {
 		f.do(f.server.Create(t.Context(), object))
 	}

@@ -40,7 +40,7 @@ func TestOrder_firstListRunsNewestFirstAndAfterChanges(t *testing.T) {
 	for _, relations := range [][]Relation{nil, {All}} {
 		synctest.Test(t, func(t *testing.T) {
 			var objects []*corev1.ConfigMap
-			for _, name := range strings.Fields("c f a e b d") {
+			for name := range strings.FieldsSeq("c f a e b d") {
 				objects = append(objects, selectedMap(name))
 			}
 			f := beginSelecting(t, settings{Workers: 1, Relations: relations}, takes(time.Second), objects...)

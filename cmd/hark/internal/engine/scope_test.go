@@ -14,7 +14,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
 	"github.com/gocampus/hark/harktest"
@@ -42,9 +41,11 @@ func beginScoping(
 	work func(context.Context, *hook.Request) (hook.Result, error),
 ) scoping {
 	s.Relations = []Relation{Namespace}
-	f := scoping{scope: scope.NewNamespaceSet("of the test")}
-	f.server = harktest.StartWith(t, harktest.Options{InMemory: true})
-	f.world = begin(t, s, work)
+	f := scoping{
+		scope:  scope.NewNamespaceSet("of the test"),
+		server: harktest.StartWith(t, harktest.Options{InMemory: true}),
+		world:  begin(t, s, work),
+	}
 	f.scope.Set(tenants)
 
 	client := rig.Connect(f.t, f.server.Config())
@@ -130,9 +131,9 @@ func modelOfScope(t *testing.T, seed uint64) {
 	lift := func() {}
 	for step := range 80 {
 		namespace := tenants[random.IntN(len(tenants))]
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		m := &corev1.ConfigMap{
 			Namespace: namespace, Name: fmt.Sprint("k", random.IntN(2)),
-		}}
+		}
 		switch action := random.IntN(10); {
 		case action < 2:
 			f.scope.Set(slices.DeleteFunc(slices.Clone(tenants), func(string) bool {
@@ -143,9 +144,9 @@ func modelOfScope(t *testing.T, seed uint64) {
 			lift = f.forbid([]string{"configmaps", "secrets"}[random.IntN(2)], namespace)
 			time.Sleep(5 * time.Second)
 		case action == 3:
-			f.do(f.server.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+			f.do(f.server.Create(ctx, &corev1.Secret{
 				Namespace: namespace, Name: fmt.Sprint("s", step),
-			}}))
+			}))
 			secrets[namespace]++
 		case apierrors.IsNotFound(f.server.Get(ctx, m)):
 			f.do(f.server.Create(ctx, m))
@@ -183,7 +184,7 @@ func modelOfScope(t *testing.T, seed uint64) {
 
 	for _, namespace := range tenants {
 		for _, name := range []string{"k0", "k1"} {
-			m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+			m := &corev1.ConfigMap{Namespace: namespace, Name: name}
 			if apierrors.IsNotFound(f.server.Get(ctx, m)) {
 				continue
 			}

@@ -8,7 +8,6 @@ import (
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/display/shorten"
 	"github.com/gocampus/hark/internal/support/sleep"
-	"github.com/gocampus/hark/watch"
 )
 
 // State is what "hark run --state" keeps from one process to the next: the keys
@@ -108,8 +107,8 @@ func (s *State) failures() map[controller.Key]Failure {
 	all := map[controller.Key]Failure{}
 	for _, kept := range s.Keys {
 		k := controller.Key{
-			Resource: kept.Resource,
-			Key:      watch.Key{Namespace: kept.Namespace, Name: kept.Name},
+			Resource:  kept.Resource,
+			Namespace: kept.Namespace, Name: kept.Name,
 		}
 		all[k] = Failure{
 			Key:             k,

@@ -220,10 +220,12 @@ func TestStop_countsTheObjectsThatHaveNotGotTheFinalizer(t *testing.T) {
 		for stopAfter, want := range map[time.Duration]int{1500 * time.Millisecond: 3, time.Minute: 0} {
 			synctest.Test(t, func(t *testing.T) {
 				rejectAll := func(_, _ map[string]any) (bool, error) { return false, nil }
-				f := selecting{server: harktest.StartWith(t, harktest.Options{InMemory: true})}
-				f.world = begin(t, settings{
-					Once: once, Workers: 1, Grace: time.Minute, Finalizer: "example.com/f", When: rejectAll,
-				}, nil)
+				f := selecting{
+					server: harktest.StartWith(t, harktest.Options{InMemory: true}),
+					world: begin(t, settings{
+						Once: once, Workers: 1, Grace: time.Minute, Finalizer: "example.com/f", When: rejectAll,
+					}, nil),
+				}
 				for _, name := range []string{"a", "b", "c", "d", "e"} {
 					f.do(f.server.Create(t.Context(), selectedMap(name)))
 				}

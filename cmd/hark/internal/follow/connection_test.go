@@ -153,7 +153,7 @@ func TestConnectionReporter_namesTheMissingVerbAndTheScope(t *testing.T) {
 }
 
 func TestConnectionReporter_hasAMessageAndAHintForEveryErrorType(t *testing.T) {
-	for kind := watcherr.Unavailable; kind < watcherr.BadObject; kind++ {
+	for kind := range watcherr.BadObject {
 		for _, lang := range []text.Lang{text.English, text.Chinese} {
 			got := messages(&connectionReporter{kind: pods}, lang,
 				failing(reflector.PhaseWaiting, kind, "the reason"))

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -73,10 +72,12 @@ func begin(t *testing.T, o Options) *following {
 		return said.String()
 	}}
 
-	target := Target{Resolve: func(ctx context.Context) (kube.Kind, error) {
-		return client.Resolve(ctx, "configmaps")
-	}}
-	target.Namespace = "default"
+	target := Target{
+		Resolve: func(ctx context.Context) (kube.Kind, error) {
+			return client.Resolve(ctx, "configmaps")
+		},
+		Namespace: "default",
+	}
 	go func() { f.done <- New(o).Run(ctx, []Target{target}) }()
 	t.Cleanup(client.CloseIdle)
 	return f
@@ -95,8 +96,8 @@ func receive[T any](t *testing.T, from <-chan T) T {
 
 func configMap(n int) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "c"},
-		Data:       map[string]string{"n": strconv.Itoa(n)},
+		Namespace: "default", Name: "c",
+		Data: map[string]string{"n": strconv.Itoa(n)},
 	}
 }
 

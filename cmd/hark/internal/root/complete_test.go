@@ -8,7 +8,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -39,7 +38,7 @@ func TestCompletion_offersKindsNamesNamespacesAndContexts(t *testing.T) {
 	c.createPod("tmp-1")
 	c.createPod("tmp-2")
 	c.createPod("web")
-	c.do(c.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1"}}))
+	c.do(c.Create(t.Context(), &corev1.Node{Name: "node-1"}))
 
 	at := "--kubeconfig=" + c.kubeconfig
 	for _, tc := range []struct {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dash"
@@ -31,7 +30,7 @@ func TestOutput_hasNoEscapeSequencesOfATenant(t *testing.T) {
 	t.Setenv("KUBECONFIG", c.kubeconfig)
 	for _, name := range []string{name, "escape"} {
 		c.do(c.Create(t.Context(), &rbacv1.Role{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+			Namespace: "default", Name: name,
 		}))
 	}
 

@@ -37,7 +37,7 @@ func normal(output string) string {
 func web() *appsv1.Deployment {
 	labels := map[string]string{"app": "web"}
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
+		Namespace: "default", Name: "web",
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(int32(1)),
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -71,7 +71,7 @@ func (c *cluster) changeInOrder(hark *live) {
 	}))
 	step(c.ChangeStatus(ctx, d, func() { d.Status.Replicas, d.Status.ReadyReplicas = 3, 1 }))
 
-	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-1"}}
+	node := &corev1.Node{Name: "node-1"}
 	step(c.Create(ctx, node))
 	step(c.ChangeStatus(ctx, node, func() {
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
@@ -143,10 +143,10 @@ func TestFormats_showNoValuesOfSecrets(t *testing.T) {
 			c := newCluster(t, harktest.Options{})
 			hark := c.watch(append([]string{"secrets"}, strings.Fields(args)...)...)
 			s := &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s", Annotations: map[string]string{
+				Namespace: "default", Name: "s", Annotations: map[string]string{
 					"kubectl.kubernetes.io/last-applied-configuration": `{"stringData":{"password":"` +
 						password + `"}}`,
-				}},
+				},
 				StringData: map[string]string{"password": password},
 			}
 

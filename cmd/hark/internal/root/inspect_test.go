@@ -63,7 +63,7 @@ func (c shownKeys) Objects(func(watch.Key) bool) {}
 func (c shownKeys) Requeue(watch.Key) error      { return nil }
 
 func (c shownKeys) Object(k watch.Key) (*wire.Object, bool) {
-	object, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: k.Name}})
+	object, err := codec.Encode(&corev1.ConfigMap{Name: k.Name})
 	return object, err == nil
 }
 
@@ -190,10 +190,10 @@ func TestInspect_staysTrueUnderABacklog(t *testing.T) {
 		},
 	}})
 
-	written, err := codec.Encode(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	written, err := codec.Encode(&corev1.ConfigMap{
 		Name:          "a",
 		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "ci-bot"}},
-	}})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -462,8 +462,8 @@ func startController[T any](c *cluster, o hark.Options[T]) (addr string, api kub
 func TestInspect_showsWhatADroppedUpdateChangedAndWhoWroteIt(t *testing.T) {
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	c.do(c.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "login"},
-		Data:       map[string][]byte{"password": []byte("old-password")},
+		Namespace: "default", Name: "login",
+		Data: map[string][]byte{"password": []byte("old-password")},
 	}))
 	addr, api := startController(c, hark.Options[corev1.Secret]{
 		Filter: func(_, new *corev1.Secret) bool { return new.Labels["run"] != "" },
@@ -560,7 +560,7 @@ func TestInspect_namesChildrenThatNoWatchSelects(t *testing.T) {
 	// An unwatched child may be intended, so the overview reports no problem.
 	waitInspect(t, regexp.MustCompile(`Nothing needs attention`), addr)
 
-	unseen := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "unseen"}}
+	unseen := &corev1.Secret{Namespace: "default", Name: "unseen"}
 
 	// The report goes away even though another client corrects the label.
 	c.do(c.Change(t.Context(), unseen, func() { unseen.Labels["app"] = "web" }))
@@ -648,12 +648,14 @@ func TestInspect_saysWhyKeysWait(t *testing.T) {
 		Key:   watch.Key{Namespace: "shop", Name: "a"},
 		State: telemetry.Waiting, Failing: true, Error: "no answer yet",
 	}}
-	stale := telemetry.Informer{Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")}}
-	stale.Reflector = reflector.Status{
-		Phase:  reflector.PhaseWaiting,
-		Synced: true,
-		Stale:  true,
-		Reason: &watcherr.Error{Type: watcherr.Forbidden, Message: "no right"},
+	stale := telemetry.Informer{
+		Kind: kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource("secrets")},
+		Reflector: reflector.Status{
+			Phase:  reflector.PhaseWaiting,
+			Synced: true,
+			Stale:  true,
+			Reason: &watcherr.Error{Type: watcherr.Forbidden, Message: "no right"},
+		},
 	}
 
 	for _, c := range []struct {

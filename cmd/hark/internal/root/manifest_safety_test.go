@@ -47,9 +47,9 @@ func objectsIn[T any](t *testing.T, got invocation, suffix string) (objects []T)
 func TestManifest_bindsOnlyTheSelectedNamespaces(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for name, team := range map[string]string{"a": "web", "b": "web", "leaving": "web", "other": "db"} {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		namespace := &corev1.Namespace{
 			Name: name, Labels: map[string]string{"team": team}, Finalizers: []string{"example.com/keep"},
-		}}
+		}
 		c.do(c.Create(t.Context(), namespace))
 		if name == "leaving" {
 			c.do(c.Delete(t.Context(), namespace))

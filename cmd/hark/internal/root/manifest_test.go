@@ -133,7 +133,7 @@ func TestManifest_labelsEachObjectForTheUninstall(t *testing.T) {
 
 func TestManifest_givesVariablesAndFiles(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "ops"}}))
+	c.do(c.Create(t.Context(), &corev1.Namespace{Name: "ops"}))
 	c.createSecret("ops", "token")
 
 	got, out, said := c.manifestPod(`-e A=1 --env B=a,b=$(A) -e A= -e HOME=/tmp/home --from secret/token --from cm/settings

@@ -9,7 +9,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -126,7 +125,7 @@ func TestRun_parksAnObjectWhoseNameIsAnOption(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for _, name := range []string{"--all", "good"} {
 		c.do(c.Create(t.Context(), &rbacv1.Role{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
+			Namespace: "default", Name: name,
 		}))
 	}
 
@@ -145,7 +144,7 @@ func TestRun_parksAnObjectWhoseNameIsAnOption(t *testing.T) {
 func TestRun_keepsValuesOfSecretsOutOfErrorsOfWhen(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+		Namespace: "default", Name: "s",
 		StringData: map[string]string{"p": "hunter2"},
 	}))
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/harktest"
 )
@@ -149,7 +148,7 @@ func TestWatch_followsARenewedKubeconfig(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	late := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "late"}}
+	late := &corev1.ConfigMap{Namespace: "default", Name: "late"}
 	if err := second.Create(t.Context(), late); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -232,11 +231,11 @@ func TestRun_dryRunReportsNoRunAsDone(t *testing.T) {
 
 func TestRun_reportsTypesWithoutSelectedObjects(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	c.do(c.Create(t.Context(), &corev1.ConfigMap{
 		Namespace: "default",
 		Name:      "a",
 		Labels:    map[string]string{"sync": "true"},
-	}}))
+	}))
 	hark := c.run("configmaps,namespaces", "-l", "sync=true", "--once", "--", program(t, "env"))
 	want := "] no Namespace matches sync=true: the selector is for all types\ntry: "
 	if code := hark.exit(); code != cmdutil.ExitDone ||

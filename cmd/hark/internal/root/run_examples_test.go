@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -28,10 +27,10 @@ func example(t *testing.T, name string) string {
 }
 
 func tenant(name string) *corev1.Namespace {
-	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.Namespace{
 		Name:   name,
 		Labels: map[string]string{"example.com/tenant": ""},
-	}}
+	}
 }
 
 // keepsVersions returns a check that no object has changed since this call.
@@ -60,7 +59,7 @@ func TestBashExample_labelsOnlyTenantsWithoutATeam(t *testing.T) {
 	shop.Annotations = map[string]string{"team": "no label"}
 	blog.Labels["team"] = "writers"
 	c.do(c.Create(t.Context(), blog))
-	defer c.keepsVersions(blog, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}})()
+	defer c.keepsVersions(blog, &corev1.Namespace{Name: "kube-system"})()
 
 	hark := c.run("namespaces", "--", "bash", example(t, "label-namespaces.sh")).listens(1)
 
@@ -185,11 +184,11 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 
 	c := newCluster(t, harktest.Options{})
 	create := func(name, expires string) *corev1.ConfigMap {
-		m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		m := &corev1.ConfigMap{
 			Namespace:   "default",
 			Name:        name,
 			Annotations: map[string]string{"example.com/expires": expires},
-		}}
+		}
 		c.do(c.Create(t.Context(), m))
 		return m
 	}
@@ -202,11 +201,11 @@ func TestGoExample_deletesWhenTheTimeIsUp(t *testing.T) {
 	c.do(c.Change(t.Context(), foreign, func() {
 		foreign.Annotations = map[string]string{"expires": "2020-01-02T15:04:05Z"}
 	}))
-	namesake := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+	namesake := &corev1.Secret{
 		Namespace:   "default",
 		Name:        "foreign",
 		Annotations: past.Annotations,
-	}}
+	}
 	c.do(c.Create(t.Context(), namesake))
 
 	// These are not the flags that the example's comment recommends.

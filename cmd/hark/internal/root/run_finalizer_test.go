@@ -35,17 +35,17 @@ type finalizerCluster struct{ *cluster }
 
 func newFinalizerCluster(t *testing.T) finalizerCluster {
 	c := newCluster(t, harktest.Options{})
-	c.do(c.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+	c.do(c.Create(t.Context(), &corev1.Node{
 		Name:   "a",
 		Labels: map[string]string{"x": "y"},
-	}}))
+	}))
 	return finalizerCluster{c}
 }
 
 // node returns the node from the server. After its deletion, it has only a
 // name.
 func (c finalizerCluster) node() *corev1.Node {
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}
+	n := &corev1.Node{Name: "a"}
 	_ = c.Get(c.t.Context(), n)
 	return n
 }
@@ -96,9 +96,9 @@ type roleCluster struct{ *cluster }
 const refusedName = "view only"
 
 func newRole(name string, finalizers ...string) *rbacv1.Role {
-	return &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{
+	return &rbacv1.Role{
 		Namespace: "default", Name: name, Labels: map[string]string{"a": "b"}, Finalizers: finalizers,
-	}}
+	}
 }
 
 func newRoleCluster(t *testing.T, finalizers ...string) roleCluster {

@@ -54,8 +54,8 @@ func (c *cluster) runRelated(args string) *live {
 
 func (c *cluster) createSecret(namespace, name string, owners ...metav1.OwnerReference) *corev1.Secret {
 	s := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, OwnerReferences: owners},
-		Data:       map[string][]byte{"password": []byte("opensesame12")},
+		Namespace: namespace, Name: name, OwnerReferences: owners,
+		Data: map[string][]byte{"password": []byte("opensesame12")},
 	}
 	c.do(c.Create(c.t.Context(), s))
 	return s

@@ -298,7 +298,7 @@ func TestRun_saysThatAHandOverHasLeftDeletions(t *testing.T) {
 	r.says("configmaps/default/fails ADDED")
 
 	if err := c.Delete(t.Context(), &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "fails"},
+		Namespace: "default", Name: "fails",
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -326,8 +326,8 @@ func TestRun_doesNotBlameAFullBacklogOnTheFailover(t *testing.T) {
 	// While the program hangs, more than the backlog's 64 MiB come and go.
 	for range 80 {
 		object := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", GenerateName: "large-"},
-			Data:       map[string]string{"a": strings.Repeat("x", 1_000_000)},
+			Namespace: "default", GenerateName: "large-",
+			Data: map[string]string{"a": strings.Repeat("x", 1_000_000)},
 		}
 		c.do(c.Create(t.Context(), object))
 		c.do(c.Delete(t.Context(), object))

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/console"
@@ -135,8 +134,8 @@ func (c *cluster) run(args ...string) *live {
 func (c *cluster) createConfigMap(name, n string) *corev1.ConfigMap {
 	c.t.Helper()
 	m := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-		Data:       map[string]string{"n": n},
+		Namespace: "default", Name: name,
+		Data: map[string]string{"n": n},
 	}
 	c.do(c.Create(c.t.Context(), m))
 	return m
@@ -261,7 +260,7 @@ func TestRun_passesTheObjectOfTheServer(t *testing.T) {
 func TestDryRun_showsCausesAndHidesSecrets(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "s"},
+		Namespace: "default", Name: "s",
 		StringData: map[string]string{"password": "hunter2hunter2"},
 	}
 	c.do(c.Create(t.Context(), secret))
@@ -336,7 +335,7 @@ func TestRun_handlesOnlyChangesThatMatchWhen(t *testing.T) {
 	m := c.createConfigMap("a", "1")
 	c.createConfigMap("b", "5")
 	c.do(c.Create(t.Context(), &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "empty"},
+		Namespace: "default", Name: "empty",
 	}))
 
 	hark := c.run("configmaps", "--when", `int(object.data.n) > 3`, "--on", "add,update",
@@ -436,12 +435,12 @@ func TestRun_doesNotTakeAnUnselectedObjectForDeleted(t *testing.T) {
 		r := c.run("configmaps", "-l", "!skip", "--on", on, "--workers", "1",
 			"--", program(t, "env")).listens(1)
 
-		leaves := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+		leaves := &corev1.ConfigMap{
 			Namespace: "default",
 			Name:      "leaves",
 			Labels:    map[string]string{"skip": ""},
-		}}
-		goes := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "goes"}}
+		}
+		goes := &corev1.ConfigMap{Namespace: "default", Name: "goes"}
 		if err := errors.Join(c.Update(t.Context(), leaves), c.Delete(t.Context(), goes)); err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -165,10 +164,10 @@ func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for _, name := range []string{"a", "b"} {
 		c.do(c.Create(t.Context(), &corev1.Namespace{
-			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"team": "web"}},
+			Name: name, Labels: map[string]string{"team": "web"},
 		}))
 		for _, object := range []string{"x", "y"} {
-			c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, Name: object}}))
+			c.do(c.Create(t.Context(), &corev1.ConfigMap{Namespace: name, Name: object}))
 		}
 	}
 

@@ -21,24 +21,24 @@ import (
 const selectWeb = "--namespace-selector=team=web"
 
 func mapIn(namespace string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+	return &corev1.ConfigMap{
 		Namespace: namespace,
 		Name:      "a",
 		Labels:    map[string]string{"on": ""},
-	}}
+	}
 }
 
 // createTenant creates a namespace of a team, with the ConfigMap a.
 func (c *cluster) createTenant(name, team string) {
 	c.t.Helper()
-	c.do(c.Create(c.t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	c.do(c.Create(c.t.Context(), &corev1.Namespace{Name: name}))
 	c.do(c.Create(c.t.Context(), mapIn(name)))
 	c.setTeam(name, team)
 }
 
 func (c *cluster) setTeam(name, team string) {
 	c.t.Helper()
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	namespace := &corev1.Namespace{Name: name}
 	c.do(c.Change(c.t.Context(), namespace, func() { namespace.Labels = map[string]string{"team": team} }))
 }
 
@@ -237,10 +237,10 @@ func TestNamespaceSelector_limitsRelatedObjectsAndAllRequests(t *testing.T) {
 func TestNamespaceSelector_sharesAWatchAndFiltersRelatedObjects(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	for n := range 20 {
-		c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		c.do(c.Create(t.Context(), &corev1.Namespace{
 			Name:   fmt.Sprint("n", n),
 			Labels: map[string]string{"team": "web"},
-		}}))
+		}))
 	}
 	c.createTenant("shop", "web")
 	c.createSecret("n1", "inside")
@@ -387,7 +387,7 @@ func TestDivideCache_givesClusterScopedObjectsTheirRelatedOnes(t *testing.T) {
 	const tenants = 8
 	for n := range tenants {
 		c.createTenant(fmt.Sprint("n", n), "web")
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("n", n)}}
+		namespace := &corev1.Namespace{Name: fmt.Sprint("n", n)}
 		c.do(c.Get(t.Context(), namespace))
 		c.createSecret(
 			"default",

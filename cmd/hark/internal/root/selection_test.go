@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -18,13 +17,13 @@ import (
 func threeNamespaces(t *testing.T) *cluster {
 	c := newCluster(t, harktest.Options{TrackManagedFields: true})
 	for _, namespace := range []string{"a", "b", "c"} {
-		c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+		c.do(c.Create(t.Context(), &corev1.Namespace{Name: namespace}))
 		for _, name := range []string{"x", "y"} {
-			c.do(c.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			c.do(c.Create(t.Context(), &corev1.ConfigMap{
 				Namespace: namespace,
 				Name:      name,
 				Labels:    map[string]string{"e.io/is": name},
-			}}))
+			}))
 		}
 	}
 	return c

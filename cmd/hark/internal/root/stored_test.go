@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/harktest"
@@ -23,7 +22,7 @@ func TestRun_keepsItsDefaultFieldManagers(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	m := c.createConfigMap("a", "1")
 	c.do(c.Change(t.Context(), m, func() { m.Labels = map[string]string{"app": "web"} }))
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	namespace := &corev1.Namespace{Name: "default"}
 	c.do(c.Change(t.Context(), namespace, func() { namespace.Labels = map[string]string{"team": "web"} }))
 
 	const filters = "-l app=web --field-selector metadata.name=a --on add,delete --when true"

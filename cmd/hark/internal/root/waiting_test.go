@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
@@ -224,7 +223,7 @@ func TestWatch_failsOrWaitsForAMissingNamespace(t *testing.T) {
 	hark = c.watch("pods", "-n", "shop", "--wait")
 	hark.says("waiting for the namespace shop: it does not exist yet\n")
 
-	c.do(c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}))
+	c.do(c.Create(t.Context(), &corev1.Namespace{Name: "shop"}))
 	hark.says("the namespace shop exists now\nWatching Pod events in namespace=shop")
 
 	p := pod("a")

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
@@ -34,8 +33,8 @@ func TestWatch_failsIfItsTimeEndsBeforeTheFirstList(t *testing.T) {
 func TestWatch_escapesControlCharactersInYAML(t *testing.T) {
 	c := newCluster(t, harktest.Options{})
 	c.do(c.Create(t.Context(), &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "odd"},
-		Data:       map[string]string{"a": "a\u0080b\u007f\uffff"},
+		Namespace: "default", Name: "odd",
+		Data: map[string]string{"a": "a\u0080b\u007f\uffff"},
 	}))
 	c.watch("cm", "-o", "yaml").prints(`"a\x80b\x7F\uFFFF"`)
 }

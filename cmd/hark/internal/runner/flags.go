@@ -165,13 +165,14 @@ func (f *Flags) SkipsUpdates() bool {
 // EngineOptions validates the flags, and returns the engine's options that
 // depend only on them. cmd is the command that was passed to AddTo.
 func (f *Flags) EngineOptions(cmd *cobra.Command) (engine.Options, error) {
-	o := engine.Options{Resync: f.resync, Once: f.Once, Options: controller.Options{
+	o := engine.Options{
+		Resync: f.resync, Once: f.Once,
 		Workers:      f.workers,
 		Timeout:      f.timeout,
 		DrainTimeout: f.Grace,
 		MaxTries:     f.maxTries,
 		FieldManager: f.fieldManager,
-	}}
+	}
 	if f.Once && !cmd.Flags().Changed("max-tries") {
 		o.MaxTries = FiniteTries
 	}

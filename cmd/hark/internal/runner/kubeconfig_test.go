@@ -174,7 +174,7 @@ func TestShareConnection_notesARotationInADryRun(t *testing.T) {
 		a, b := authorities()
 		s := share(t, Flags{DryRun: true}, "one")
 		s.logIn(slices.Concat(a, b), "one")
-		if !s.connection.AcceptCA(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: b}}) {
+		if !s.connection.AcceptCA(&rest.Config{CAData: b}) {
 			t.Error("the new CA is refused")
 		}
 	})

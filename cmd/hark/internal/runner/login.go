@@ -3,6 +3,7 @@ package runner
 import (
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"k8s.io/client-go/rest"
@@ -76,11 +77,12 @@ func hasRefreshToken(config *rest.Config) bool {
 // kubeconfig files is modified. It also changes every hour, at which
 // syncKubeconfigCredentials touches the program's files.
 func kubeconfigFingerprint(c *connect.Flags) string {
-	fingerprint := fmt.Sprint(time.Now().Hour())
+	var fingerprint strings.Builder
+	fingerprint.WriteString(fmt.Sprint(time.Now().Hour()))
 	for _, file := range c.Loader().ConfigAccess().GetLoadingPrecedence() {
 		if info, err := os.Stat(file); err == nil {
-			fingerprint += fmt.Sprintln(file, info.ModTime(), info.Size())
+			fingerprint.WriteString(fmt.Sprintln(file, info.ModTime(), info.Size()))
 		}
 	}
-	return fingerprint
+	return fingerprint.String()
 }

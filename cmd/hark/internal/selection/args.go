@@ -35,7 +35,8 @@ const everyNamespace = "ALL"
 
 // String returns the target in the syntax of ParseTargets.
 func (t Target) String() string {
-	arg := t.Kind
+	var arg strings.Builder
+	arg.WriteString(t.Kind)
 	parts := []struct{ prefix, value string }{
 		{prefix: "/", value: t.Name},
 		{prefix: ":n=", value: t.namespaces},
@@ -44,10 +45,10 @@ func (t Target) String() string {
 	}
 	for _, part := range parts {
 		if part.value != "" {
-			arg += part.prefix + part.value
+			arg.WriteString(part.prefix + part.value)
 		}
 	}
-	return arg
+	return arg.String()
 }
 
 // ParseTargets parses arguments of the form TYPE[,TYPE…] [NAME…]. If any

@@ -53,11 +53,11 @@ func Columns(rows [][]string, gap string) (lines []string) {
 	}
 
 	for _, row := range rows {
-		line := ""
+		var line strings.Builder
 		for column, entry := range row {
-			line += Pad(Printable(entry), widths[column]) + gap
+			line.WriteString(Pad(Printable(entry), widths[column]) + gap)
 		}
-		lines = append(lines, strings.TrimRight(line, " "))
+		lines = append(lines, strings.TrimRight(line.String(), " "))
 	}
 	return lines
 }

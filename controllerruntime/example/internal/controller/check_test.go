@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
@@ -27,10 +26,10 @@ func TestReconcile_survivesFaults(t *testing.T) {
 		t.Skip("runs the operator once for each fault")
 	}
 
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "account"}}
+	secret := &corev1.Secret{Namespace: "default", Name: "account"}
 	pool := &examplev1.Pool{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "mail"},
-		Spec:       examplev1.PoolSpec{Replicas: 2, Image: "example.com/worker:1", SecretName: secret.Name},
+		Namespace: "default", Name: "mail",
+		Spec: examplev1.PoolSpec{Replicas: 2, Image: "example.com/worker:1", SecretName: secret.Name},
 	}
 	harktest.Check(t, harktest.Scenario{
 		Setup:      loadCRD,

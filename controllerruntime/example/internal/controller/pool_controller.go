@@ -152,11 +152,9 @@ func newPod(pool *examplev1.Pool, revision string) *corev1.Pod {
 	env := corev1.EnvVar{Name: "TOKEN", ValueFrom: &corev1.EnvVarSource{SecretKeyRef: token}}
 
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:    pool.Namespace,
-			GenerateName: pool.Name + "-",
-			Labels:       map[string]string{poolLabel: string(pool.UID), revisionLabel: revision},
-		},
+		Namespace:    pool.Namespace,
+		GenerateName: pool.Name + "-",
+		Labels:       map[string]string{poolLabel: string(pool.UID), revisionLabel: revision},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{
 			Name:  "worker",
 			Image: pool.Spec.Image,

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/events"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -28,8 +27,8 @@ func TestReconcile_followsTheSpecAndTheSecret(t *testing.T) {
 	check(corev1.AddToScheme(scheme))
 	check(examplev1.AddToScheme(scheme))
 	pool := &examplev1.Pool{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "mail", UID: "1"},
-		Spec:       examplev1.PoolSpec{Replicas: 3, Image: "example.com/worker:1", SecretName: "account"},
+		Namespace: "default", Name: "mail", UID: "1",
+		Spec: examplev1.PoolSpec{Replicas: 3, Image: "example.com/worker:1", SecretName: "account"},
 	}
 	c := fake.NewClientBuilder().WithScheme(scheme).WithObjects(pool).WithStatusSubresource(pool).Build()
 	recorder := events.NewFakeRecorder(100)
@@ -58,7 +57,7 @@ func TestReconcile_followsTheSpecAndTheSecret(t *testing.T) {
 		t.Error("no Event says that the Secret is missing")
 	}
 
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "account"}}
+	secret := &corev1.Secret{Namespace: "default", Name: "account"}
 	check(c.Create(ctx, secret))
 	reconcileAndExpect(3)
 

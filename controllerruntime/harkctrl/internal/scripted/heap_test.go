@@ -386,8 +386,8 @@ func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
 // Each namespace has its own informer.
 func TestHeap_isNearStockForACustomTypeInManyNamespaces(t *testing.T) {
 	list := &customPodList{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "PodList"},
-		ListMeta: metav1.ListMeta{ResourceVersion: "1"},
+		APIVersion: "v1", Kind: "PodList",
+		ResourceVersion: "1",
 	}
 	for n := range 5 {
 		list.Items = append(list.Items, customPod{ObjectMeta: uniqueMeta(n, 1)})

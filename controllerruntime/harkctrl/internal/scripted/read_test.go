@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -42,7 +41,7 @@ func TestGet_withoutACopyWorksForATypeWithTwoKinds(t *testing.T) {
 	utilruntime.Must(corev1.AddToScheme(scheme))
 
 	newPod := func() *corev1.Pod {
-		return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}}
+		return &corev1.Pod{APIVersion: "v1", Kind: "Pod"}
 	}
 	server := serveProtobuf("Pod", &corev1.PodList{Items: []corev1.Pod{{ObjectMeta: uniqueMeta(0, 1)}}})
 

@@ -305,7 +305,7 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 		return response, nil
 	default:
 		// A list comes in pages of two pods.
-		list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: version}}
+		list := &corev1.PodList{ResourceVersion: version}
 		from, _ := strconv.Atoi(query.Get("continue"))
 		names = names[from:]
 		if len(names) > 2 {
@@ -331,19 +331,17 @@ func (w *world) put(name string, changes ...func(*corev1.Pod)) *corev1.Pod {
 
 	w.version++
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:         "n",
-			Name:              name,
-			UID:               types.UID(name),
-			ResourceVersion:   strconv.Itoa(w.version),
-			CreationTimestamp: metav1.Unix(1e9, 0),
-			Labels: map[string]string{
-				"color": strconv.Itoa(w.version % 2),
-				"size":  strconv.Itoa(w.version % 3),
-			},
-			Annotations:   map[string]string{"note": "<é>"},
-			ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "test"}},
+		Namespace:         "n",
+		Name:              name,
+		UID:               types.UID(name),
+		ResourceVersion:   strconv.Itoa(w.version),
+		CreationTimestamp: metav1.Unix(1e9, 0),
+		Labels: map[string]string{
+			"color": strconv.Itoa(w.version % 2),
+			"size":  strconv.Itoa(w.version % 3),
 		},
+		Annotations:   map[string]string{"note": "<é>"},
+		ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "test"}},
 		Spec: corev1.PodSpec{
 			Containers: []corev1.Container{{Name: "app"}},
 			Overhead:   corev1.ResourceList{"memory": resource.MustParse("1Gi")},

@@ -226,10 +226,10 @@ func (s *server) envelope(kind string, raw []byte) []byte {
 
 // bookmark returns the bookmark that ends the initial events.
 func (s *server) bookmark(version int) []byte {
-	object := metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{
+	object := metav1.PartialObjectMetadata{
 		ResourceVersion: strconv.Itoa(version),
 		Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
-	}}
+	}
 	if s.kind.Protobuf {
 		// A client can decode this message as any built-in kind, because all
 		// kinds give their metadata the same field number.

@@ -2,7 +2,6 @@ package client
 
 import (
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/kube"
 )
@@ -43,16 +42,14 @@ func slimPod(object any) (any, error) {
 	}
 
 	slim := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace:       pod.Namespace,
-			Name:            pod.Name,
-			UID:             pod.UID,
-			ResourceVersion: pod.ResourceVersion,
-			Labels:          pod.Labels,
-			OwnerReferences: pod.OwnerReferences,
-		},
-		Spec:   corev1.PodSpec{NodeName: pod.Spec.NodeName},
-		Status: corev1.PodStatus{Phase: pod.Status.Phase, PodIP: pod.Status.PodIP},
+		Namespace:       pod.Namespace,
+		Name:            pod.Name,
+		UID:             pod.UID,
+		ResourceVersion: pod.ResourceVersion,
+		Labels:          pod.Labels,
+		OwnerReferences: pod.OwnerReferences,
+		Spec:            corev1.PodSpec{NodeName: pod.Spec.NodeName},
+		Status:          corev1.PodStatus{Phase: pod.Status.Phase, PodIP: pod.Status.PodIP},
 	}
 
 	statuses := make([]corev1.ContainerStatus, len(pod.Status.ContainerStatuses))

@@ -73,12 +73,10 @@ func startHark(tr *trial) (write func(watch.Key), stop func()) {
 // write is a change.
 func putPod(tr *trial, server *harktest.Server, key watch.Key) {
 	err := server.Put(&corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: key.Namespace,
-			Name:      key.Name,
-			UID:       types.UID(key.Name),
-		},
-		Status: corev1.PodStatus{Message: fmt.Sprint("written after version ", server.Version())},
+		Namespace: key.Namespace,
+		Name:      key.Name,
+		UID:       types.UID(key.Name),
+		Status:    corev1.PodStatus{Message: fmt.Sprint("written after version ", server.Version())},
 	})
 	if err != nil {
 		tr.t.Error(err)

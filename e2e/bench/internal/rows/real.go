@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	extensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	runtimeclient "sigs.k8s.io/controller-runtime/pkg/client"
@@ -145,7 +144,7 @@ func create(ctx context.Context, api runtimeclient.Client, o runtimeclient.Objec
 	o.SetManagedFields(nil)
 	err := api.Create(ctx, o)
 	if apierrors.IsNotFound(err) {
-		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: o.GetNamespace()}}
+		namespace := &corev1.Namespace{Name: o.GetNamespace()}
 		err = errors.Join(
 			runtimeclient.IgnoreAlreadyExists(api.Create(ctx, namespace)),
 			api.Create(ctx, o))
@@ -171,7 +170,7 @@ func definitionOf(k kube.Kind) *extensionsv1.CustomResourceDefinition {
 	}
 
 	return &extensionsv1.CustomResourceDefinition{
-		ObjectMeta: metav1.ObjectMeta{Name: k.GVR.GroupResource().String()},
+		Name: k.GVR.GroupResource().String(),
 		Spec: extensionsv1.CustomResourceDefinitionSpec{
 			Group: k.GVK.Group,
 			Scope: extensionsv1.NamespaceScoped,

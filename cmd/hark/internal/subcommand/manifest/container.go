@@ -98,8 +98,8 @@ func (f *containerFlags) parse(cli *cmdutil.Env) (s containerSettings, err error
 
 	// The root file system is read-only, so temporary files need a volume.
 	s.volumes = append(s.volumes, corev1.Volume{
-		Name:         "tmp",
-		VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
+		Name:     "tmp",
+		EmptyDir: &corev1.EmptyDirVolumeSource{},
 	})
 	s.mounts = append(s.mounts, corev1.VolumeMount{Name: "tmp", MountPath: tempDir})
 

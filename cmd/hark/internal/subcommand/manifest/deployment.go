@@ -110,9 +110,7 @@ func (b *manifestBuilder) harkContainer(args []string) corev1.Container {
 // httpProbe returns a probe for a path that "hark run --health" serves.
 func httpProbe(path string) *corev1.Probe {
 	return &corev1.Probe{
-		ProbeHandler: corev1.ProbeHandler{
-			HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("health")},
-		},
+		HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromString("health")},
 	}
 }
 

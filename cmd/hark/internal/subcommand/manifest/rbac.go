@@ -226,9 +226,9 @@ func (b *manifestBuilder) roleBinding(meta metav1.ObjectMeta, roleKind string) *
 
 func (b *manifestBuilder) clusterRole(name string, rules []rbacv1.PolicyRule) *rbacv1.ClusterRole {
 	return &rbacv1.ClusterRole{
-		TypeMeta:   typeMeta(rbacAPIVersion, "ClusterRole"),
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: b.labels()},
-		Rules:      rules,
+		TypeMeta: typeMeta(rbacAPIVersion, "ClusterRole"),
+		Name:     name, Labels: b.labels(),
+		Rules: rules,
 	}
 }
 

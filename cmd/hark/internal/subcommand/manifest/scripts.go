@@ -140,12 +140,12 @@ func (b *manifestBuilder) scriptsConfigMap() *corev1.ConfigMap {
 // working directory.
 func mountScripts(pod *corev1.PodTemplateSpec, scripts *corev1.ConfigMap) {
 	source := &corev1.ConfigMapVolumeSource{
-		LocalObjectReference: corev1.LocalObjectReference{Name: scripts.Name},
-		DefaultMode:          new(int32(0o555)), // readable and executable
+		Name:        scripts.Name,
+		DefaultMode: new(int32(0o555)), // readable and executable
 	}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{
-		Name:         "scripts",
-		VolumeSource: corev1.VolumeSource{ConfigMap: source},
+		Name:      "scripts",
+		ConfigMap: source,
 	})
 
 	container := &pod.Spec.Containers[0]

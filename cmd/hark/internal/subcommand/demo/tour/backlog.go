@@ -74,7 +74,7 @@ func (p *player) playBacklog(ctx context.Context, tasks *taskGroup) error {
 
 // createBacklog creates the namespace and the old objects.
 func (p *player) createBacklog(ctx context.Context) error {
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: backlogNamespace}}
+	ns := &corev1.Namespace{Name: backlogNamespace}
 	if _, err := p.core.Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (p *player) createBacklog(ctx context.Context) error {
 
 // createInBacklog creates an empty ConfigMap in backlogNamespace.
 func (p *player) createInBacklog(ctx context.Context, name string) error {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	object := &corev1.ConfigMap{Name: name}
 	_, err := p.core.ConfigMaps(backlogNamespace).Create(ctx, object, metav1.CreateOptions{
 		FieldManager: "kubectl-create",
 	})

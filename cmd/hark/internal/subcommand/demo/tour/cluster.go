@@ -43,7 +43,7 @@ func (p *player) simulate(ctx context.Context) error {
 // createConfigMap creates a ConfigMap in the demo's namespace, as
 // "kubectl create" would.
 func (p *player) createConfigMap(ctx context.Context, name string, data map[string]string) error {
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
+	object := &corev1.ConfigMap{Name: name, Data: data}
 	_, err := p.core.ConfigMaps(namespace).Create(ctx, object, metav1.CreateOptions{
 		FieldManager: "kubectl-create",
 	})

@@ -300,7 +300,7 @@ func (p *player) printChanges(
 	})
 
 	target := follow.Target{
-		Selection: follow.Selection{Namespace: namespace},
+		Namespace: namespace,
 		Resolve:   func(context.Context) (kube.Kind, error) { return kind, nil },
 	}
 	tasks.start(ctx, func(ctx context.Context) error { return f.Run(ctx, []follow.Target{target}) })

@@ -94,7 +94,7 @@ func createMissingPods(
 	seen = len(cached.List())
 	for seen+created < wantedPods {
 		pod := &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{GenerateName: "worker-"},
+			GenerateName: "worker-",
 			Spec: corev1.PodSpec{
 				Containers: []corev1.Container{{Name: "nginx", Image: "nginx:1.27"}},
 			},

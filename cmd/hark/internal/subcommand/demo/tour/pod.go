@@ -52,8 +52,8 @@ func (p *player) playPodLifecycle(ctx context.Context, _ *taskGroup) error {
 	})
 	p.screen.printCommand("kubectl run tmp --image=" + image)
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: tmp.Name, Labels: map[string]string{"run": tmp.Name}},
-		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: tmp.Name, Image: image}}},
+		Name: tmp.Name, Labels: map[string]string{"run": tmp.Name},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: tmp.Name, Image: image}}},
 	}
 	if _, err := p.core.Pods(namespace).Create(ctx, pod, metav1.CreateOptions{}); err != nil {
 		return err

@@ -60,8 +60,10 @@ func newWorkloadPod(workload, replica int) *corev1.Pod {
 
 	first := &pod.Spec.Containers[0]
 	for range random.IntN(4) {
-		volume := corev1.Volume{Name: randomText(random, 20)}
-		volume.Secret = &corev1.SecretVolumeSource{SecretName: randomText(random, 40)}
+		volume := corev1.Volume{
+			Name:   randomText(random, 20),
+			Secret: &corev1.SecretVolumeSource{SecretName: randomText(random, 40)},
+		}
 		mount := corev1.VolumeMount{Name: volume.Name, MountPath: "/" + randomText(random, 40)}
 		pod.Spec.Volumes = append(pod.Spec.Volumes, volume)
 		first.VolumeMounts = append(first.VolumeMounts, mount)
