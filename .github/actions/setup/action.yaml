@@ -13,7 +13,7 @@ runs:
         cache-dependency-path: "**/go.sum"
     - uses: azure/setup-kubectl@776406bce94f63e41d621b960d78ee25c8b76ede # v4.0.1
       with:
-        version: v1.37.2
+        version: v1.37.3
     - if: runner.os == 'Linux'
       uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       with:
