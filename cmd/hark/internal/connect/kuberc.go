@@ -94,16 +94,18 @@ func readPluginPolicy(path string) (api.PluginPolicy, error) {
 	return policy, cmp.Or(exec.ValidatePluginPolicy(policy), err)
 }
 
-// decodePreference returns the first document that has a known version, because one
-// file may serve several versions of kubectl. It returns nil for an empty file. A
-// strict decoding error comes together with the result.
+// decodePreference returns the document that kubectl would use: the first one that
+// it can decode, because one file may serve several versions of kubectl. If there is
+// none, it returns the first one with a readable policy. It returns nil for an empty
+// file. A strict decoding error comes together with the result.
 func decodePreference(in io.Reader) (*kuberc.Preference, error) {
-	var unknownErr error
+	var fallback *kuberc.Preference
+	var fallbackErr error
 	documents := yaml.NewYAMLReader(bufio.NewReader(in))
 	for {
 		document, err := documents.Read()
 		if errors.Is(err, io.EOF) {
-			return nil, unknownErr
+			return fallback, fallbackErr
 		}
 		if err != nil {
 			return nil, err
@@ -118,17 +120,27 @@ func decodePreference(in io.Reader) (*kuberc.Preference, error) {
 		}
 
 		object, err := decodePolicyFields(fields)
-		if runtime.IsNotRegisteredError(err) {
-			unknownErr = err
-			continue
-		}
 		preference, _ := object.(*kuberc.Preference)
-		return preference, err
+		switch {
+		case preference != nil && canKubectlDecode(document):
+			return preference, err
+		case preference == nil && !runtime.IsNotRegisteredError(err):
+			return nil, err
+		case fallback == nil:
+			fallback, fallbackErr = preference, err
+		}
 	}
 }
 
+// canKubectlDecode reports whether a whole document is valid, apart from unknown
+// fields. kubectl skips any other document, such as one with a malformed alias.
+func canKubectlDecode(document []byte) bool {
+	_, _, err := scheme.LenientCodecs.UniversalDecoder().Decode(document, nil, nil)
+	return err == nil
+}
+
 // decodePolicyFields decodes a document without its aliases and defaults. A mistake in
-// those leaves no doubt about the policy, and kubectl only warns of it.
+// those leaves no doubt about the document's policy.
 func decodePolicyFields(fields map[string]any) (runtime.Object, error) {
 	delete(fields, "aliases")
 	delete(fields, "defaults")

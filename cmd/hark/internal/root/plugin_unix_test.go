@@ -148,20 +148,23 @@ func TestKuberc_decidesWhetherAPluginRuns(t *testing.T) {
 		runs   bool
 		says   string
 	}{
-		"no policy":         {kuberc: header, runs: true},
-		"only a comment":    {kuberc: "# nothing\n", runs: true},
-		"deny all":          {kuberc: denyAll, says: refused},
-		"saved on Windows":  {kuberc: "\ufeff" + strings.ReplaceAll(denyAll, "\n", "\r\n"), says: refused},
-		"allowed":           {kuberc: allow + "- command: touch\n", runs: true},
-		"another allowed":   {kuberc: allow + "- name: cat\n", says: refused},
-		"a newer one first": {kuberc: strings.Replace(header, "v1beta1", "v9", 1) + "---\n" + denyAll, says: refused},
-		"an unknown field":  {kuberc: denyAll + "other: 1\n", says: "ignored a part of"},
-		"a bad alias":       {kuberc: header + "aliases: 1\n", runs: true},
-		"a bad default":     {kuberc: denyAll + "defaults: [{options: [{default: true}]}]\n", says: refused},
-		"mistyped policy":   {kuberc: header + "credentialPluginPolicy: denyall\n", says: unusable},
-		"no YAML":           {kuberc: denyAll + "[", says: unusable},
-		"a missing file":    {kuberc: header, env: environment{"KUBERC": "/no/such/kuberc"}, says: unusable},
-		"turned off":        {kuberc: denyAll, env: environment{"KUBERC": "off"}, runs: true},
+		"no policy":          {kuberc: header, runs: true},
+		"only a comment":     {kuberc: "# nothing\n", runs: true},
+		"deny all":           {kuberc: denyAll, says: refused},
+		"saved on Windows":   {kuberc: "\ufeff" + strings.ReplaceAll(denyAll, "\n", "\r\n"), says: refused},
+		"allowed":            {kuberc: allow + "- command: touch\n", runs: true},
+		"another allowed":    {kuberc: allow + "- name: cat\n", says: refused},
+		"a newer one first":  {kuberc: strings.Replace(header, "v1beta1", "v9", 1) + "---\n" + denyAll, says: refused},
+		"an unknown field":   {kuberc: denyAll + "other: 1\n", says: "ignored a part of"},
+		"a bad alias":        {kuberc: header + "aliases: 1\n", runs: true},
+		"a bad alias first":  {kuberc: header + "aliases: 1\n---\n" + denyAll, says: refused},
+		"a bad denial first": {kuberc: denyAll + "defaults: 1\n---\n" + header, runs: true},
+		"a new field first":  {kuberc: denyAll + "aliases: [{other: 1}]\n---\n" + header, says: refused},
+		"a bad default":      {kuberc: denyAll + "defaults: [{options: [{default: true}]}]\n", says: refused},
+		"mistyped policy":    {kuberc: header + "credentialPluginPolicy: denyall\n", says: unusable},
+		"no YAML":            {kuberc: denyAll + "[", says: unusable},
+		"a missing file":     {kuberc: header, env: environment{"KUBERC": "/no/such/kuberc"}, says: unusable},
+		"turned off":         {kuberc: denyAll, env: environment{"KUBERC": "off"}, runs: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newPluginCluster(t, "touch")
