@@ -3,7 +3,11 @@ package engine
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/display/shorten"
@@ -44,21 +48,44 @@ func (s Scope) Words() []string {
 }
 
 // Difference returns the name of the first field that differs, with both values,
-// or "" if the scopes are equal.
+// or "" if the scopes are equal. Selectors are equal if they have the same terms.
 func (s Scope) Difference(other Scope) (what, value, otherValue string) {
-	for _, c := range [...]struct{ what, a, b string }{
-		{"cluster", s.Cluster, other.Cluster},
-		{"types", s.Types, other.Types},
-		{"namespaceSelector", s.NamespaceSelector, other.NamespaceSelector},
-		{"namespace", s.Namespace, other.Namespace},
-		{"selector", s.Selector, other.Selector},
-		{"fieldSelector", s.FieldSelector, other.FieldSelector},
+	asWritten := func(text string) string { return text }
+	for _, c := range [...]struct {
+		what, a, b string
+		normalize  func(string) string
+	}{
+		{"cluster", s.Cluster, other.Cluster, asWritten},
+		{"types", s.Types, other.Types, asWritten},
+		{"namespaceSelector", s.NamespaceSelector, other.NamespaceSelector, normalizeLabelSelector},
+		{"namespace", s.Namespace, other.Namespace, asWritten},
+		{"selector", s.Selector, other.Selector, normalizeLabelSelector},
+		{"fieldSelector", s.FieldSelector, other.FieldSelector, normalizeFieldSelector},
 	} {
-		if c.a != c.b {
+		if c.normalize(c.a) != c.normalize(c.b) {
 			return c.what, c.a, c.b
 		}
 	}
 	return "", "", ""
+}
+
+// normalizeLabelSelector sorts the terms of a selector, and writes each in one way.
+// It returns an invalid selector unchanged.
+func normalizeLabelSelector(text string) string {
+	selector, err := labels.Parse(text)
+	if err != nil {
+		return text
+	}
+	return strings.ReplaceAll(selector.String(), "==", "=")
+}
+
+// normalizeFieldSelector is like normalizeLabelSelector.
+func normalizeFieldSelector(text string) string {
+	selector, err := fields.ParseSelector(text)
+	if err != nil {
+		return text
+	}
+	return selector.String()
 }
 
 // RetryParked makes the parked keys run again although their objects have not

@@ -40,6 +40,10 @@ var (
 	// ErrNoState means that the file is not a state file.
 	ErrNoState = errors.New("this is no state of hark run")
 
+	// ErrEmptyState means that the file has no content. Hark never writes such a file,
+	// so something else has destroyed the state, such as a failed edit.
+	ErrEmptyState = errors.New("the file is empty")
+
 	// ErrNewerState means that the file has a later format than this hark knows.
 	ErrNewerState = errors.New("a newer version of hark has written this state")
 
@@ -47,7 +51,7 @@ var (
 	ErrStateTooLarge = fmt.Errorf("the state exceeds the limit of %d MiB", MaxStateBytes>>20)
 )
 
-// ReadState reads a state file. A missing or empty file yields an empty state.
+// ReadState reads a state file. A missing file yields an empty state.
 // The error wraps ErrNoState if the content is not a valid state, or if path
 // names a pipe or a device.
 func ReadState(path string) (*State, error) {
@@ -85,7 +89,7 @@ func parseState(content []byte) (*State, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNoState, err)
 	}
 	if len(bytes.TrimSpace(content)) == 0 {
-		return &State{}, nil
+		return nil, ErrEmptyState
 	}
 
 	// Unmarshal goes on after a field of another type, which a newer format may have.

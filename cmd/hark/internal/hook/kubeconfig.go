@@ -11,13 +11,15 @@ type Kubeconfigs interface {
 
 // Kubeconfig is a file that belongs to one process, until Release is called.
 type Kubeconfig interface {
-	// Env returns the environment variables that name the file.
+	// Env returns the environment variables that name the file and hark's own
+	// default namespace.
 	Env() []string
 
 	// Prepare readies the file for the next object of the same process.
 	Prepare(namespace string) error
 
-	// Release is called when the process has ended.
+	// Release is called when the process has ended. After a run of Once, it is not
+	// called before the jobs that outlive the run have ended too.
 	Release()
 }
 

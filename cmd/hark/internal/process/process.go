@@ -49,6 +49,12 @@ type Spec struct {
 	// Stdout and Stderr receive the output, each from one goroutine. Nil discards
 	// it. They must be different writers, whose writes may block but must not fail.
 	Stdout, Stderr io.Writer
+
+	// AfterJobs, unless it is nil, is called once when the group has ended, and so
+	// have the jobs that have left it with setsid. That may be long after Wait has
+	// returned. It is also called if the program cannot be started. A job that closes
+	// the descriptors which it has inherited is not waited for.
+	AfterJobs func()
 }
 
 // Process is a started program together with its group: all the processes that
@@ -57,6 +63,7 @@ type Process struct {
 	cmd    *exec.Cmd
 	group  group
 	output outputCopier
+	jobs   jobWatcher
 	ended  chan struct{} // closed when the whole group has ended
 	err    error         // how the program ended; valid once ended is closed
 
@@ -89,6 +96,9 @@ func Start(s Spec) (*Process, error) {
 // waits for the end of the group.
 func (p *Process) run(s Spec, started chan<- error) {
 	defer close(p.ended)
+	if s.AfterJobs != nil {
+		defer p.jobs.afterEnd(s.AfterJobs)
+	}
 
 	// On Linux the kernel kills the program when its parent dies, and takes the
 	// parent to be the thread that started it. Keep that thread until the program
@@ -152,6 +162,11 @@ func (p *Process) start(s Spec) (err error) {
 	p.cmd.Stderr, err = p.output.connect(s.Stderr)
 	if err != nil {
 		return err
+	}
+	if s.AfterJobs != nil {
+		if err := p.jobs.connect(p.cmd); err != nil {
+			return err
+		}
 	}
 	return p.group.start(p.cmd)
 }

@@ -23,6 +23,7 @@ import (
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
 func init() {
@@ -38,7 +39,8 @@ func init() {
 			_ = json.Unmarshal(in.Bytes(), &request)
 			config := must.Get(clientcmd.LoadFromFile(os.Getenv("KUBECONFIG")))
 			context := config.Contexts[config.CurrentContext]
-			fmt.Printf("in %s the default is %s.\n", request.Key.Namespace, context.Namespace)
+			fmt.Printf("in %s the default is %s, and hark's is %s.\n",
+				request.Key.Namespace, context.Namespace, os.Getenv("HARK_DEFAULT_NAMESPACE"))
 
 			if len(os.Args) > 1 {
 				context.Namespace = os.Args[1]
@@ -171,24 +173,57 @@ func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
 		}
 	}
 
-	for args, want := range map[string][2]string{
-		"-n a,b -- PROGRAM":                        {"a", "b"},
-		"-n a,b --stream -- PROGRAM":               {"a", "b"},
-		"-n a,b -- PROGRAM edited":                 {"a", "b"},
-		"-A -- PROGRAM edited":                     {"default", "default"},
-		"-A -n a,b -- PROGRAM":                     {"a", "a"},
-		"--namespace-selector team=web -- PROGRAM": {"default", "default"},
+	// The value is what the program gets in HARK_DEFAULT_NAMESPACE.
+	for args, own := range map[string]string{
+		"cm -n a,b -- PROGRAM":                        "a",
+		"cm -n a,b --stream -- PROGRAM":               "a",
+		"cm -n a,b -- PROGRAM edited":                 "a",
+		"cm -A -- PROGRAM edited":                     "default",
+		"cm -A --stream -- PROGRAM":                   "default",
+		"cm -A -n ops -- PROGRAM":                     "ops",
+		"cm:n=a,b -- PROGRAM":                         "default",
+		"cm --namespace-selector team=web -- PROGRAM": "default",
 	} {
-		words := strings.Fields("configmaps --once --workers=1 " + args)
+		words := strings.Fields("--once --workers=1 " + args)
 		words[slices.Index(words, "PROGRAM")] = program(t, "default-namespace")
 		hark := c.run(words...)
 		hark.exit()
 
-		out := hark.out.String()
-		if strings.Count(out, "in a the default is "+want[0]+".") != 2 ||
-			strings.Count(out, "in b the default is "+want[1]+".") != 2 {
-			t.Errorf("%s: want the defaults %v\n%s%s", args, want, out, hark.err)
+		for _, namespace := range []string{"a", "b"} {
+			want := fmt.Sprintf("in %s the default is %[1]s, and hark's is %s.", namespace, own)
+			if strings.Count(hark.out.String(), want) != 2 {
+				t.Errorf("%s: want twice %q\n%s%s", args, want, hark.out, hark.err)
+			}
 		}
+	}
+}
+
+func TestRun_keepsTheKubeconfigOfAJobThatOutlivesItsRun(t *testing.T) {
+	testenv.NeedsPrograms(t, "sh", "sleep", "setsid")
+	c := newCluster(t, harktest.Options{})
+	c.createConfigMap("job", "1")
+	t.Setenv("JOB_DIR", t.TempDir())
+
+	// The job ends with the test, whose end removes the directory.
+	job := strings.Replace(setsidRecipe(t), "JOB", `while [ -d "$JOB_DIR" ]; do sleep 0.1; done`, 1)
+	script := `case $HARK_NAME in job) ` + job + `; echo "<$KUBECONFIG>";; last) echo "the end";; esac`
+	hark := c.run("configmaps", "-A", "--workers=1", "--", "sh", "-c", script)
+	path := programConfigPath(t, hark)
+
+	// These are far more namespaces than hark keeps files for.
+	const namespaces = 300
+	for n := range namespaces {
+		name := fmt.Sprint("team-", n)
+		c.do(c.Create(t.Context(), &corev1.Namespace{Name: name}))
+		c.do(c.Create(t.Context(), &corev1.ConfigMap{Namespace: name, Name: "last"}))
+	}
+	waitUntil(t, "all runs", func() bool { return strings.Count(hark.out.String(), "the end") == namespaces })
+
+	if _, namespace := programConfig(t, hark); namespace != "default" {
+		t.Errorf("the job has the default namespace %s", namespace)
+	}
+	if files := must.Get(os.ReadDir(filepath.Dir(path))); len(files) > namespaces/2 {
+		t.Errorf("hark keeps %d files", len(files))
 	}
 }
 

@@ -82,3 +82,57 @@ func TestRun_refusesAStateFileThatIsNewerOrTooLarge(t *testing.T) {
 	}
 	expectRefusal("en", "limit of 128 MiB")
 }
+
+func TestRun_refusesAnEmptyStateFile(t *testing.T) {
+	c := newCluster(t, harktest.Options{})
+	path := filepath.Join(t.TempDir(), "state")
+	for _, content := range []string{"", "\r\n", "\ufeff", "\xff\xfe"} {
+		write(t, path, content)
+		got := run(t.Context(), nil, "hark", "run", "cm", "--kubeconfig", c.kubeconfig,
+			"--once", "--state", path, "--", os.Args[0])
+
+		isExplained := strings.Contains(got.err, "is empty") && strings.Contains(got.err, "or rm ")
+		if got.code != cmdutil.ExitError || !isExplained || read(t, path) != content {
+			t.Errorf("%q: want a refusal with a remedy, and the file as it was: %s", content, got)
+		}
+	}
+}
+
+func TestRun_opensAStateFileUnderEachSpellingOfItsObjects(t *testing.T) {
+	c := threeNamespaces(t)
+	for _, tc := range []struct {
+		first, second string
+		isSame        bool
+	}{
+		{"configmaps", "cm", true},
+		{"cm", "ConfigMap", true},
+		{"cm,configmaps", "configmap", true},
+		{"deploy", "deployments.v1.apps", true},
+		{"cm,deploy", "Deployment.apps,configmaps", true},
+		{"cm:n=a,b secrets:l=x,y", "configmaps:n=b,a secret:l=x,y", true},
+		{"cm:n=a cm:n=b", "configmaps:n=b configmaps:n=a", true},
+		{"cm -l x=1,y", "cm -l y,x==1", true},
+		{"cm --field-selector metadata.name=a", "cm --field-selector metadata.name==a", true},
+		{"cm", "secrets", false},
+		{"cm,secrets", "configmaps", false},
+		{"cm", "configmaps,secrets", false},
+		{"cm:n=a,b", "configmaps:n=a", false},
+		{"cm:n=a", "configmaps", false},
+		{"cm -l x=1", "cm -l x!=1", false},
+	} {
+		path := filepath.Join(t.TempDir(), "state")
+		runOn := func(args string) *live {
+			return c.run(append(strings.Fields(args), "--once", "--state", path, "--", program(t, "echo"))...)
+		}
+
+		if first := runOn(tc.first); first.exit() != cmdutil.ExitDone {
+			t.Fatalf("%s:\n%s", tc.first, first.err)
+		}
+		second := runOn(tc.second)
+		code := second.exit()
+		isRefused := strings.Contains(second.err.String(), "belongs to a command for other objects")
+		if isRefused == tc.isSame || (code == cmdutil.ExitDone) != tc.isSame {
+			t.Errorf("%+v: exit %d\n%s", tc, code, second.err)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func share(t *testing.T, flags Flags, token string) *sharing {
 	s.logIn(ca, token)
 	_, _, err := s.connection.Config()
 	rig.Must(t, err)
-	stop, err := s.runner.ShareConnection(s.connection, Namespaces{Default: "default"})
+	stop, err := s.runner.ShareConnection(s.connection, "default")
 	rig.Must(t, err)
 	t.Cleanup(func() {
 		stop()

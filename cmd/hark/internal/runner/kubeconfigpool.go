@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"io/fs"
@@ -21,38 +22,29 @@ import (
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// Namespaces decides the default namespace in the kubeconfig of a run.
-type Namespaces struct {
-	// Named holds the namespaces that hark watches by name. For an object in one of
-	// them, that one is the default.
-	Named []string
-
-	// Default is the default for all other objects.
-	Default string
-}
-
-// defaultFor returns the default namespace of a run for an object in a namespace.
-func (n Namespaces) defaultFor(namespace string) string {
-	if namespace != "" && slices.Contains(n.Named, namespace) {
-		return namespace
-	}
-	return n.Default
-}
+// maxIdleKubeconfigs limits the files that no process is known to use.
+const maxIdleKubeconfigs = 128
 
 // kubeconfigPool implements hook.Kubeconfigs. It is safe for concurrent use.
 //
-// A file stays after its run, because a job that was started with setsid may still
-// need it. So that the files do not pile up, a later run with the same default
-// namespace gets it again, unless somebody has edited it. There are thus at most as
-// many files as workers for each default namespace.
+// The default namespace of a file is that of its run's object, so that a program
+// which names no namespace cannot reach another object of the same name.
+//
+// A released file stays, and a later run in the same namespace gets it again, unless
+// somebody has edited it. It never passes to a run in another namespace, because a
+// job that has escaped package process may still read it. Beyond maxIdleKubeconfigs,
+// the file that was released first is removed.
 type kubeconfigPool struct {
-	env        *cmdutil.Env
-	namespaces Namespaces
+	env *cmdutil.Env
+
+	// defaultNamespace is for the runs of cluster-scoped objects.
+	defaultNamespace string
 
 	mu       sync.Mutex // guards the fields below, and those of the files
 	dir      *keptDir
 	config   *api.Config // the newest connection, even if it could not be written
-	files    []*kubeconfigFile
+	inUse    map[*kubeconfigFile]bool
+	idle     []*kubeconfigFile // in the order of their release
 	isClosed bool
 }
 
@@ -63,7 +55,6 @@ type kubeconfigFile struct {
 	path string
 
 	namespace string // the default namespace that hark has chosen
-	isInUse   bool
 
 	// written is the pool's config at the last successful write. The pool
 	// replaces its config only by a different one, so the pointers can be compared.
@@ -75,37 +66,41 @@ func (p *kubeconfigPool) Acquire(namespace string) (hook.Kubeconfig, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	namespace = p.namespaces.defaultFor(namespace)
-	f := p.findIdle(namespace)
+	namespace = cmp.Or(namespace, p.defaultNamespace)
+	f := p.takeIdle(namespace)
 	if f == nil {
 		name := rand.Text()
 		f = &kubeconfigFile{pool: p, name: name, path: filepath.Join(p.dir.path, name)}
 		if err := f.write(namespace); err != nil {
 			return nil, p.explain(err)
 		}
-		p.files = append(p.files, f)
 	}
-	f.isInUse = true
+	p.inUse[f] = true
 	return f, nil
 }
 
-// findIdle returns an unused file that nobody has edited, or nil. It
+// takeIdle takes a file that nobody has edited out of p.idle, or returns nil. It
 // removes those that it finds to be edited. The caller holds mu.
-func (p *kubeconfigPool) findIdle(namespace string) *kubeconfigFile {
-	for i, f := range slices.Backward(p.files) {
-		if f.isInUse || f.namespace != namespace {
+func (p *kubeconfigPool) takeIdle(namespace string) *kubeconfigFile {
+	for i, f := range slices.Backward(p.idle) {
+		if f.namespace != namespace {
 			continue
 		}
+		p.idle = slices.Delete(p.idle, i, i+1)
 
 		// After an error, the file is missing, or has credentials that may still be valid.
 		_ = f.update()
 		if f.isUnedited() {
 			return f
 		}
-		_ = p.dir.root.Remove(f.name) // or else it goes with the directory
-		p.files = slices.Delete(p.files, i, i+1)
+		f.remove()
 	}
 	return nil
+}
+
+// files returns all files. The caller holds mu.
+func (p *kubeconfigPool) files() []*kubeconfigFile {
+	return slices.AppendSeq(slices.Clone(p.idle), maps.Keys(p.inUse))
 }
 
 // renew passes a connection on to all files, and restores those that have been
@@ -117,7 +112,7 @@ func (p *kubeconfigPool) renew(config *api.Config) (err error) {
 	if !reflect.DeepEqual(config, p.config) {
 		p.config = config
 	}
-	for _, f := range p.files {
+	for _, f := range p.files() {
 		if updateErr := f.update(); updateErr != nil {
 			err = updateErr
 		}
@@ -129,7 +124,7 @@ func (p *kubeconfigPool) renew(config *api.Config) (err error) {
 func (p *kubeconfigPool) touch() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, f := range p.files {
+	for _, f := range p.files() {
 		_ = p.dir.root.Chtimes(f.name, time.Now(), time.Now()) // renew restores a missing file
 	}
 }
@@ -149,13 +144,27 @@ func (p *kubeconfigPool) explain(err error) error {
 }
 
 // Env implements hook.Kubeconfig.
-func (f *kubeconfigFile) Env() []string { return []string{"KUBECONFIG=" + f.path} }
+func (f *kubeconfigFile) Env() []string {
+	return []string{"KUBECONFIG=" + f.path, "HARK_DEFAULT_NAMESPACE=" + f.pool.defaultNamespace}
+}
 
 // Release implements hook.Kubeconfig.
 func (f *kubeconfigFile) Release() {
-	f.pool.mu.Lock()
-	defer f.pool.mu.Unlock()
-	f.isInUse = false
+	p := f.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	delete(p.inUse, f)
+	p.idle = append(p.idle, f)
+	if len(p.idle) > maxIdleKubeconfigs {
+		p.idle[0].remove()
+		p.idle = slices.Delete(p.idle, 0, 1)
+	}
+}
+
+// remove deletes the file. The caller holds the pool's mu.
+func (f *kubeconfigFile) remove() {
+	_ = f.pool.dir.root.Remove(f.name) // or else it goes with the directory
 }
 
 // Prepare implements hook.Kubeconfig.
@@ -165,7 +174,7 @@ func (f *kubeconfigFile) Prepare(namespace string) error {
 	defer p.mu.Unlock()
 
 	// Credentials that could not be renewed may still be valid.
-	namespace = p.namespaces.defaultFor(namespace)
+	namespace = cmp.Or(namespace, p.defaultNamespace)
 	if namespace == f.namespace && p.dir.has(f.name) {
 		return nil
 	}

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"strconv"
 
@@ -47,12 +48,18 @@ func (r *Runner) lockAndReadState() error {
 	return nil
 }
 
+// Targets are the types of a command, with their names and options.
+type Targets interface {
+	// HasTargets reports whether the Types of a saved engine.Scope name these targets.
+	HasTargets(ctx context.Context, types string) (bool, error)
+}
+
 // ClaimState ties the state file to the objects that scope describes. It fails
 // if the file was saved for other objects. Otherwise it sets r.Options.Save,
 // and saves the file once, so that a write error appears before the first run.
 //
 // Without --state it does nothing, and for a dry run it only checks the scope.
-func (r *Runner) ClaimState(scope engine.Scope) error {
+func (r *Runner) ClaimState(ctx context.Context, scope engine.Scope, targets Targets) error {
 	path := r.flags.State
 	state := r.Options.State
 	if state == nil {
@@ -63,6 +70,14 @@ func (r *Runner) ClaimState(scope engine.Scope) error {
 	scope.Cluster = connection.RedactAddress(scope.Cluster)
 	if state.Scope != nil {
 		state.Scope.Cluster = connection.RedactAddress(state.Scope.Cluster)
+		hasSameTypes, err := targets.HasTargets(ctx, state.Scope.Types)
+		if err != nil {
+			return err
+		}
+		if hasSameTypes {
+			state.Scope.Types = scope.Types
+		}
+
 		if what, kept, asked := state.Scope.Difference(scope); what != "" {
 			message := r.env.Say(text.StateOfOtherCommand, "file", path, "what", what,
 				"kept", strconv.Quote(kept), "asked", strconv.Quote(asked))
@@ -97,6 +112,9 @@ func (r *Runner) stateError(err error) error {
 	case errors.Is(err, engine.ErrNewerState):
 		message = r.env.Say(text.StateOfNewerVersion, "file", path)
 		try = r.env.Say(text.TryUpgrade)
+	case errors.Is(err, engine.ErrEmptyState):
+		message = r.env.Say(text.StateEmpty, "file", path)
+		try = r.env.Say(text.TryRestoreState, "file", console.Quote(path))
 	case errors.Is(err, engine.ErrStateTooLarge):
 		message = r.env.Say(text.StateTooLarge, "file", path, "limit", strconv.Itoa(engine.MaxStateBytes>>20))
 	}

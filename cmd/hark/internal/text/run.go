@@ -19,8 +19,9 @@ namespaces share the workers equally.
 The program gets the newest state as JSON on stdin ({schema, key, type, object, last,
 causes, merged, attempt, deadline}). The main fields are also in HARK_KEY, HARK_TYPE,
 HARK_KIND, HARK_NAMESPACE, HARK_NAME, HARK_CAUSE, HARK_ATTEMPT and so on. {namespace},
-{name} and {kind} in ARGS are replaced. No shell is involved. The input always has what the
-previous run for the object wrote: hark checks its cache with the server.
+{name} and {kind} in ARGS are replaced. No shell is involved. A kubectl in the program
+works in the object's namespace by default. The input has what the previous run for the
+object wrote, except after a restart or a failover, and with --allow-stale.
 
 Exit codes of the program: 0 done; 75 try again later; 100 park the object; any other
 failed, try again. For more, it writes an answer to the path in HARK_RESULT:
@@ -45,8 +46,9 @@ done, otherwise 1.`,
 程序从 stdin 得到 JSON 格式的最新状态（{schema, key, type, object, last, causes,
 merged, attempt, deadline}），主要字段也在环境变量 HARK_KEY、HARK_TYPE、HARK_KIND、
 HARK_NAMESPACE、HARK_NAME、HARK_CAUSE、HARK_ATTEMPT 等中。ARGS 里的 {namespace}、
-{name}、{kind} 会被替换。全程不经过 shell。输入一定包含该对象上一次运行写入的内容：
-hark 会先向服务器核对缓存。
+{name}、{kind} 会被替换。全程不经过 shell。程序里的 kubectl 默认使用对象所在的
+命名空间。输入包含该对象上一次运行写入的内容，但重启或切换 leader 之后，以及使用
+--allow-stale 时除外。
 
 程序的退出码：0 完成；75 稍后再试；100 搁置；其他表示失败，会重试。
 程序还可以把应答写入 HARK_RESULT 所指的路径：{"requeueAfter":"30s"}、{"park":"原因"}、
@@ -141,6 +143,13 @@ var (
 		"--state {file} was written by a newer version of hark",
 		"--state {file} 是由更新版本的 hark 写入的")
 	TryUpgrade = message("upgrade hark, or use another file", "升级 hark，或换一个文件")
+
+	StateEmpty = message(
+		"--state {file} is empty, so it is not known which objects are parked",
+		"--state {file} 是空文件，无法确定哪些对象已被搁置")
+	TryRestoreState = message(
+		"restore the file, or rm {file} to start afresh; hark creates it by itself",
+		"恢复该文件；或 rm {file} 后从头开始，hark 会自己创建它")
 
 	StateTooLarge = message(
 		"--state {file} exceeds the limit of {limit} MiB",
