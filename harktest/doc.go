@@ -54,9 +54,15 @@
 // an immutable field. It rejects only what it cannot work with: negative
 // replicas, and CRDs that it cannot serve.
 //
-// Custom resources get the defaults of their schema. They are not validated or
-// pruned. A conversion between their versions changes only apiVersion. A
-// CustomResourceDefinition must be sent as JSON or YAML.
+// Custom resources have the structure that their CRD's schema declares. They get
+// its defaults, lose unknown fields, and are rejected if a value has the wrong
+// type. A server-side apply merges their lists and maps as the schema says, and
+// rejects unknown fields and nulls that are not nullable. Other rules, such as
+// required, enum, pattern and CEL, are not checked. A kind of [Server.Register] has
+// no schema, so it accepts any field, and its lists outside the metadata are atomic.
+//
+// A conversion between versions changes only apiVersion, and drops the fields that
+// the other version lacks. A CustomResourceDefinition must be sent as JSON or YAML.
 //
 // # What it does not do
 //

@@ -41,7 +41,9 @@ func widgetDefinition() *unstructured.Unstructured {
 				"name":    "v1",
 				"served":  true,
 				"storage": true,
-				"schema":  map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
+				"schema": map[string]any{"openAPIV3Schema": map[string]any{
+					"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+				}},
 			}},
 		},
 	}}

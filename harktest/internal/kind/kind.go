@@ -61,6 +61,9 @@ type Kind struct {
 	Unserved bool
 	// Schema is the OpenAPI schema as decoded JSON, or nil.
 	Schema map[string]any
+	// VersionSchemas holds the Schema of each version of the CRD by its name, even
+	// if that version is neither served nor stored.
+	VersionSchemas map[string]map[string]any
 	// Columns lists the columns of a Table response. nil means NAME and AGE.
 	Columns []Column
 	// SelectableFields lists the paths, such as "spec.colour", that field
@@ -121,11 +124,19 @@ func (k *Kind) StorageKind() *Kind {
 	return k
 }
 
-// Convert returns a copy of a custom resource with the apiVersion of k, as the
-// conversion strategy None does. Conversion webhooks are not called.
-func (k *Kind) Convert(obj runtime.Object) runtime.Object {
-	obj = obj.DeepCopyObject()
+// Convert returns a stored custom resource as a client of k reads it: as a copy
+// with the apiVersion of k, and only the fields that k declares. Conversion
+// webhooks are not called.
+func (k *Kind) Convert(stored runtime.Object) runtime.Object {
+	obj := stored.DeepCopyObject()
+
+	// The CRD may have changed since the object was stored.
+	current := &Kind{Schema: k.VersionSchemas[obj.GetObjectKind().GroupVersionKind().Version]}
+	_ = current.Prune(obj) // a read reports no unknown fields
+	current.SetSchemaDefaults(obj)
+
 	obj.GetObjectKind().SetGroupVersionKind(k.GVK)
+	_ = k.Prune(obj)
 	return obj
 }
 

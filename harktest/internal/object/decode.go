@@ -143,6 +143,7 @@ func (d *Decoder) Decode(
 	if err := CheckMeta(obj); err != nil {
 		return nil, decodeError(err, actual, gvk, body)
 	}
+	unknownFields = d.prune(obj, gvk, unknownFields)
 
 	// Unknown fields are reported only now, so that a wrong kind or invalid
 	// metadata takes precedence.
@@ -206,7 +207,28 @@ func (d *Decoder) DecodeStrict(
 	if err := CheckMeta(obj); err != nil {
 		return nil, nil, err
 	}
-	return obj, unknownFields, nil
+	return obj, d.prune(obj, gvk, unknownFields), nil
+}
+
+// prune removes the unknown fields of a custom resource, which a serializer cannot
+// find without a Go type. It returns an error that names them after those of
+// found, the error of a strict serializer, or nil if there are none.
+func (d *Decoder) prune(obj runtime.Object, gvk schema.GroupVersionKind, found error) error {
+	k := d.kinds.ByKind(gvk)
+	if k == nil {
+		return found
+	}
+
+	var all []error
+	for _, err := range []error{found, k.Prune(obj)} {
+		if strictErr, ok := runtime.AsStrictDecodingError(err); ok {
+			all = append(all, strictErr.Errors()...)
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return runtime.NewStrictDecodingError(all)
 }
 
 // DecodeDeleteOptions reads the body of a delete request. It returns the

@@ -192,16 +192,15 @@ func (v *Version) Fields() fields.Set { return v.fields() }
 
 // isStoredAs reports whether readers of kind k get the stored object as it is.
 // A kind without a CustomResourceDefinition (CRD) has only one API version.
-// Other kinds are compared by GVK and not by pointer, because a change of the
-// CRD replaces its Kind values while its objects stay. Even the storage version
-// may differ, if v was written while another one was the storage version.
+// A change of a CRD replaces its Kind values while its objects stay, so these
+// may have another storage version or schema than k.
 func (v *Version) isStoredAs(k *kind.Kind) bool {
-	return k.Definition == "" || k.GVK == v.kind.GVK
+	return k.Definition == "" || k == v.kind
 }
 
 // ConvertTo returns v in another API version, k, which must belong to the same
 // kind as v. The result is cached, and is v itself if no conversion is needed.
-// As in the API, it does not get the defaults of k.
+// As in the API, it gets only the defaults of the version in which it is stored.
 func (v *Version) ConvertTo(k *kind.Kind) *Version {
 	if v.isStoredAs(k) {
 		return v

@@ -5,6 +5,7 @@ import (
 	"reflect"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	runtimeschema "k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
@@ -36,19 +37,25 @@ func addKind(schemas Schemas, k *kind.Kind) {
 		schema = schemas[name]
 	case k.Schema != nil:
 		schema = schemas.addCommonFields(k.Schema)
-		schemas[untypedName(k)] = schema
+		schemas[untypedName(k.GVK)] = schema
 	default:
-		schema = Schema{"type": "object", "x-kubernetes-preserve-unknown-fields": true}
-		schemas[untypedName(k)] = schema
+		schema = anyFields()
+		schemas[untypedName(k.GVK)] = schema
 	}
+	schema[gvkExtension] = []any{gvkOf(k.GVK)}
+}
 
-	// Clients find the schema of a kind by this extension.
-	schema["x-kubernetes-group-version-kind"] = []any{gvkOf(k)}
+// gvkExtension is the keyword by which clients find the schema of a kind.
+const gvkExtension = "x-kubernetes-group-version-kind"
+
+// anyFields returns the schema of an object that accepts any field.
+func anyFields() Schema {
+	return Schema{"type": "object", "x-kubernetes-preserve-unknown-fields": true}
 }
 
 // untypedName returns the name of the schema of a kind without a Go type.
-func untypedName(k *kind.Kind) string {
-	return k.GVK.Group + "." + k.GVK.Version + "." + k.GVK.Kind
+func untypedName(gvk runtimeschema.GroupVersionKind) string {
+	return gvk.Group + "." + gvk.Version + "." + gvk.Kind
 }
 
 // addCommonFields returns a copy of a custom resource's schema with the fields
@@ -67,10 +74,9 @@ func (s Schemas) addCommonFields(schema Schema) Schema {
 	return schema
 }
 
-// gvkOf returns the group, version and kind in the form that the extension
-// x-kubernetes-group-version-kind uses.
-func gvkOf(k *kind.Kind) map[string]any {
-	return map[string]any{"group": k.GVK.Group, "version": k.GVK.Version, "kind": k.GVK.Kind}
+// gvkOf returns the group, version and kind in the form that gvkExtension uses.
+func gvkOf(gvk runtimeschema.GroupVersionKind) map[string]any {
+	return map[string]any{"group": gvk.Group, "version": gvk.Version, "kind": gvk.Kind}
 }
 
 // describePaths returns the "paths" section. It lists only the operations that
@@ -110,8 +116,8 @@ func operation(k *kind.Kind, action string) map[string]any {
 		"parameters": []any{
 			parameter("dryRun"), parameter("fieldManager"), parameter("fieldValidation"),
 		},
-		"responses":                       map[string]any{"200": success},
-		"x-kubernetes-action":             action,
-		"x-kubernetes-group-version-kind": gvkOf(k),
+		"responses":           map[string]any{"200": success},
+		"x-kubernetes-action": action,
+		gvkExtension:          gvkOf(k.GVK),
 	}
 }

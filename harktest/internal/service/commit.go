@@ -105,7 +105,8 @@ func (s *Service) reportChange(t Target, before *Record, c storeChange) {
 // commitNew stores a new object, or returns an AlreadyExists error if its name
 // is taken. A dry run stores nothing.
 func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
-	version := object.New(t.Kind.StorageKind(), toStorageKind(t.Kind, obj))
+	toStorageKind(t.Kind, obj)
+	version := object.New(t.Kind.StorageKind(), obj)
 	t.Name = version.Meta().GetName()
 	if err := checkEncodable(version); err != nil {
 		return nil, err
@@ -156,7 +157,8 @@ func (s *Service) alreadyExistsError(t Target) error {
 func (s *Service) commitIfChanged(
 	t Target, record *Record, next runtime.Object, dryRun bool,
 ) (*object.Version, error) {
-	version := object.New(t.Kind.StorageKind(), toStorageKind(t.Kind, next))
+	toStorageKind(t.Kind, next)
+	version := object.New(t.Kind.StorageKind(), next)
 	if isNoOpUpdate(record.Value, version) {
 		return record.Value, nil
 	}
@@ -239,16 +241,16 @@ func (s *Service) commitRemoval(t Target, record *Record) (*object.Version, erro
 	return last, nil
 }
 
-// toStorageKind converts obj from k, the API version of a request, to the API
-// version in which it is stored, and sets the defaults of that. The two differ
-// only for a CRD with several versions. Otherwise obj itself is returned.
-func toStorageKind(k *kind.Kind, obj runtime.Object) runtime.Object {
-	if k.Hub == nil {
-		return obj
+// toStorageKind changes obj from k, the API version of a request, to the API
+// version in which it is stored, with the fields and defaults of that. The two
+// differ only for a CRD with several versions.
+func toStorageKind(k *kind.Kind, obj runtime.Object) {
+	stored := k.StorageKind()
+	if stored != k {
+		obj.GetObjectKind().SetGroupVersionKind(stored.GVK)
 	}
-	stored := k.Hub.Convert(obj)
-	k.Hub.SetSchemaDefaults(stored)
-	return stored
+	_ = stored.Prune(obj) // the client has not sent these fields in that version
+	stored.SetSchemaDefaults(obj)
 }
 
 // checkEncodable rejects objects that cannot be encoded. A stored one would

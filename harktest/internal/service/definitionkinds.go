@@ -26,9 +26,16 @@ func (d *definition) servedKinds() []*kind.Kind {
 		return nil
 	}
 
+	schemas := map[string]map[string]any{}
+	for _, v := range d.Spec.Versions {
+		schemas[v.Name] = runtime.DeepCopyJSON(v.Schema.OpenAPIV3Schema)
+	}
+
 	var kinds []*kind.Kind
 	for i, v := range d.versionsStorageFirst() {
 		k := d.kindForVersion(v)
+		k.Schema = schemas[v.Name]
+		k.VersionSchemas = schemas
 		if isStorageVersion := i == 0; !isStorageVersion {
 			k.Hub = kinds[0]
 		}
@@ -53,9 +60,9 @@ func (d *definition) versionsStorageFirst() []definitionVersion {
 	return append(storage, others...)
 }
 
-// kindForVersion returns the kind for one version of a CRD, without its Hub. It
-// uses status.acceptedNames, because a name in the spec may be taken by another
-// CRD.
+// kindForVersion returns the kind for one version of a CRD, without its Hub and
+// schemas. It uses status.acceptedNames, because a name in the spec may be taken
+// by another CRD.
 func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 	names := d.Status.AcceptedNames
 	k := &kind.Kind{
@@ -72,7 +79,6 @@ func (d *definition) kindForVersion(v definitionVersion) *kind.Kind {
 		Unserved:   !v.Served,
 		Warning:    d.deprecationWarning(v),
 		Columns:    v.AdditionalPrinterColumns,
-		Schema:     runtime.DeepCopyJSON(v.Schema.OpenAPIV3Schema),
 	}
 
 	if scale := v.Subresources.Scale; scale != nil {

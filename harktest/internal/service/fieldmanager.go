@@ -2,6 +2,7 @@ package service
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 	"github.com/gocampus/hark/harktest/internal/object"
+	"github.com/gocampus/hark/harktest/internal/openapi"
 )
 
 // A fieldManager maintains metadata.managedFields, which records the client
@@ -33,7 +35,7 @@ type managerKey struct {
 	subresource string
 }
 
-// defaultAndTrack sets the defaults of next, the object of a request, and
+// defaultAndTrack prunes next, the object of a request, sets its defaults, and
 // tracks its fields: it records in managedFields that o.Manager owns the fields
 // that differ from old. old is nil for a new object. The caller must go on with
 // the returned object.
@@ -45,6 +47,10 @@ func (s *Service) defaultAndTrack(
 	if o.skipDefaultAndTrack {
 		return next, nil
 	}
+
+	// The decoder has pruned and reported the unknown fields of a request, but a test
+	// also writes objects directly.
+	_ = t.Kind.Prune(next)
 	applyDefaults(t.Kind, next)
 
 	// Without Options.TrackFields, tracking begins when an object first has
@@ -129,12 +135,13 @@ func (s *Service) dropFieldManagers(old []*kind.Kind) {
 // newFieldManager returns a field manager for the target's kind and
 // subresource.
 func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
-	// Without a schema, the manager deduces the structure from the object.
 	newManager := managedfields.NewDefaultCRDFieldManager
-	typeConverter := managedfields.NewDeducedTypeConverter()
 	if hasBuiltinSchema(t.Kind) {
 		newManager = managedfields.NewDefaultFieldManager
-		typeConverter = applyconfigurations.NewTypeConverter(scheme.Scheme)
+	}
+	typeConverter, err := typeConverterOf(t.Kind)
+	if err != nil {
+		return nil, fmt.Errorf("the schema of %s is invalid: %w", t.Kind.GVK.GroupKind(), err)
 	}
 
 	// One value serves as the converter, defaulter and creator of objects.
@@ -143,6 +150,14 @@ func newFieldManager(kinds *kind.Registry, t Target) (*fieldManager, error) {
 	return newManager(
 		typeConverter, objects, objects, objects,
 		t.Kind.GVK, t.Kind.GVK.GroupVersion(), t.Subresource, filters)
+}
+
+// typeConverterOf returns the structure of a kind, for its field managers.
+func typeConverterOf(k *kind.Kind) (managedfields.TypeConverter, error) {
+	if hasBuiltinSchema(k) {
+		return applyconfigurations.NewTypeConverter(scheme.Scheme), nil
+	}
+	return openapi.TypeConverter(k)
 }
 
 // hasBuiltinSchema reports whether client-go has a schema for k. It has those

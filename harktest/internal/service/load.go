@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/validate/content"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
@@ -71,7 +72,7 @@ func (s *Service) tryLoad(t Target, obj runtime.Object, mode ifExists) error {
 	if err := object.CheckMeta(obj); err != nil {
 		return err
 	}
-	obj = toStorageKind(t.Kind, obj)
+	toStorageKind(t.Kind, obj)
 	t.Kind = t.Kind.StorageKind()
 
 	m, err := meta.Accessor(obj)
@@ -105,8 +106,15 @@ func checkAddressable(name string) error {
 }
 
 // CheckKnownFields returns an error if an object of a kind without a Go type has an
-// unknown field in its metadata, or in its spec if it is a CRD.
+// unknown field in its metadata, in its spec if it is a CRD, or anywhere if its CRD has a
+// schema.
 func CheckKnownFields(t Target, fields map[string]any) error {
+	if t.Kind.Schema != nil {
+		if err := t.Kind.Prune(&unstructured.Unstructured{Object: runtime.DeepCopyJSON(fields)}); err != nil {
+			return err
+		}
+	}
+
 	checked := map[string]any{"metadata": fields["metadata"]}
 	if t.Kind.StorageName() == crdStorage {
 		checked["spec"] = fields["spec"]

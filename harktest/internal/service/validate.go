@@ -74,8 +74,9 @@ func validatePathSegment(name string, prefix bool) []string {
 }
 
 // validateContent checks the few fields outside the metadata that the server
-// relies on: the replicas of deployments and replica sets, and the fields of a
-// CustomResourceDefinition (CRD) that are needed to serve it. obj must have its
+// relies on: the replicas of deployments and replica sets, the fields of a
+// CustomResourceDefinition (CRD) that are needed to serve it, and the types in a
+// custom resource, without which an apply cannot merge it. obj must have its
 // defaults, and old is nil for a creation.
 func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 	switch obj := obj.(type) {
@@ -88,6 +89,7 @@ func validateContent(t Target, obj, old runtime.Object) field.ErrorList {
 		if t.Kind.StorageName() == crdStorage {
 			return validateDefinition(obj, before)
 		}
+		return t.Kind.ValidateTypes(obj, old)
 	}
 	return nil
 }

@@ -210,7 +210,9 @@ func widgetDefinition(servesV1 bool) *unstructured.Unstructured {
 			"name":    name,
 			"served":  served,
 			"storage": name == "v2",
-			"schema":  map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
+			"schema": map[string]any{"openAPIV3Schema": map[string]any{
+				"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+			}},
 		}
 	}
 

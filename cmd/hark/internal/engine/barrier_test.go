@@ -614,7 +614,9 @@ func TestBarrier_keepsTheWorkOfAnObjectThatIsBrieflyUnselected(t *testing.T) {
 func TestBarrier_doesNotLeaveARunWithAnOptionalTypeThatIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newRelating(t, settings{Relations: []Relation{All}})
-		anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}
+		anything := map[string]any{"openAPIV3Schema": map[string]any{
+			"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+		}}
 		definition := &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "apiextensions.k8s.io/v1",
 			"kind":       "CustomResourceDefinition",

@@ -45,7 +45,9 @@ func (c *cluster) runOptional(args string) *live {
 }
 
 func gadgetDefinition(scope, version string) *unstructured.Unstructured {
-	anything := map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}}
+	anything := map[string]any{"openAPIV3Schema": map[string]any{
+		"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+	}}
 	return &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "apiextensions.k8s.io/v1",
 		"kind":       "CustomResourceDefinition",

@@ -430,7 +430,9 @@ func definitionOf(version string) *unstructured.Unstructured {
 				"name":    version,
 				"served":  true,
 				"storage": true,
-				"schema":  map[string]any{"openAPIV3Schema": map[string]any{"type": "object"}},
+				"schema": map[string]any{"openAPIV3Schema": map[string]any{
+					"type": "object", "x-kubernetes-preserve-unknown-fields": true,
+				}},
 			}},
 		},
 	}}
