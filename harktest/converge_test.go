@@ -142,8 +142,7 @@ func converge(t *testing.T, random *rand.Rand) {
 	}
 
 	// This is long enough for the followers to get past the remaining faults.
-	time.Sleep(10 * time.Minute)
-	synctest.Wait()
+	synctest.Sleep(10 * time.Minute)
 
 	close(stop)
 	relists := 0

@@ -39,15 +39,15 @@ type permissionCheck struct {
 // listRBAC returns all roles and bindings of a server.
 func listRBAC(s *Server) (objects []runtime.Object, err error) {
 	err = errors.Join(
-		appendAll[*rbacv1.ClusterRole](s, &objects),
-		appendAll[*rbacv1.Role](s, &objects),
-		appendAll[*rbacv1.ClusterRoleBinding](s, &objects),
-		appendAll[*rbacv1.RoleBinding](s, &objects),
+		s.appendAll[*rbacv1.ClusterRole](&objects),
+		s.appendAll[*rbacv1.Role](&objects),
+		s.appendAll[*rbacv1.ClusterRoleBinding](&objects),
+		s.appendAll[*rbacv1.RoleBinding](&objects),
 	)
 	return objects, err
 }
 
-func appendAll[T Object](s *Server, objects *[]runtime.Object) error {
+func (s *Server) appendAll[T Object](objects *[]runtime.Object) error {
 	all, err := List[T](s, "")
 	for _, object := range all {
 		*objects = append(*objects, object)

@@ -47,8 +47,7 @@ func TestNamespaceSet_addsAndDropsObjectsWithoutADeletion(t *testing.T) {
 			t.Helper()
 			got = nil
 			must.Get(0, set.Set(namespaces...))
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			slices.Sort(got)
 			if strings.Join(got, ", ") != want {
 				t.Errorf("Set(%q) gave %q; want %s", namespaces, got, want)

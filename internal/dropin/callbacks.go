@@ -26,7 +26,7 @@ func (l *callbackLock) lock()   { l.held <- struct{}{} }
 func (l *callbackLock) unlock() { <-l.held }
 
 // call calls f, and counts its start and its end. The caller holds l.
-func call[R any](l *callbackLock, f func(any) (R, error), value any) (R, error) {
+func (l *callbackLock) call[R any](f func(any) (R, error), value any) (R, error) {
 	l.steps.Add(1)
 	defer l.steps.Add(1)
 	return f(value)

@@ -160,7 +160,7 @@ func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire
 	version := sent.GetResourceVersion()
 
 	if i.transform != nil {
-		value, err = call(i.transforming, i.transform, value)
+		value, err = i.transforming.call(i.transform, value)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errTransform, err)
 		}

@@ -75,7 +75,7 @@ func (i *SharedIndexInformer) callIndexFunc(
 
 	defer utilruntime.HandleCrash()
 	err = errIndexPanicked // It remains unless f succeeds.
-	values, failure := call(i.indexing, f, value)
+	values, failure := i.indexing.call(f, value)
 	if failure != nil {
 		panic(fmt.Errorf("unable to calculate an index entry for key %q on index %q: %w",
 			object.Key().String(), name, failure))

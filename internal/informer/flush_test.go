@@ -139,8 +139,7 @@ func TestHandlers_getTheirEventsBeforeACallback(t *testing.T) {
 				handle(t, i, events.handle, HandlerOptions{})
 				run(t, i)
 
-				time.Sleep(time.Minute)
-				synctest.Wait()
+				synctest.Sleep(time.Minute)
 				expect(t, "events before the callback returned", before, []string{
 					"ADDED - > a@5 initial", "ADDED - > b@6 watch",
 				})

@@ -52,15 +52,13 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		var l recorder
 		handle(t, i, l.handle, HandlerOptions{MaxPending: 10})
 		run(t, i)
-		time.Sleep(10 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(10 * time.Second)
 
 		// The backoff grows to about 30 s, which makes about 120 requests in an
 		// hour.
 		states = nil
 		asked := len(source.Requests())
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		if n := len(source.Requests()) - asked; n > 135 {
 			t.Errorf("%d requests in an hour", n)
 		}
@@ -78,8 +76,7 @@ func TestCase13_MissingKindCostsFewRequestsAndComesBack(t *testing.T) {
 		// The kind comes back, with another x and without y.
 		l.take()
 		source.Then(watchtest.List("7", "x/new@5"), watchtest.Watch(watchtest.Modified("x/new@8")))
-		time.Sleep(time.Until(s.Retry) + time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Until(s.Retry) + time.Minute)
 		expect(t, "events", l.take(), []string{
 			"DELETED y@95 > - relist final state unknown",
 			"DELETED x@90 > - relist final state unknown",

@@ -232,8 +232,7 @@ func TestClientGo_hasTheDocumentedDifferences(t *testing.T) {
 			item, _ := q.Get()
 			q.Done(item)
 		}
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		if got := q.Len(); got != 1 {
 			t.Errorf("C33: Len = %d; want 1, else the documentation is out of date", got)
 		}

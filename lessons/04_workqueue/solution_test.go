@@ -234,8 +234,7 @@ func TestFailFirst_printsThePauses(t *testing.T) {
 
 // advanceTime lets time pass, and then waits until all goroutines are blocked.
 func advanceTime(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // withAllQueues runs a test once for each queue, in virtual time.

@@ -132,8 +132,7 @@ func TestCollector_hasTheNamesOfControllerRuntime(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- manager.Run(ctx) }()
 		<-controller.Synced()
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 
 		status := opaque.Unwrap(controller).Status()
 		if status.Counts.Failures < 4 {

@@ -88,8 +88,7 @@ func TestCase55_WatchesThatEndAfterOneEvent(t *testing.T) {
 		for range 1000 {
 			w.set("a=2")
 			w.set("a=3")
-			time.Sleep(10 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(10 * time.Millisecond)
 		}
 
 		if n := len(w.requested("configmaps")); n > 20 {

@@ -135,8 +135,7 @@ func TestCase33_AddEndsABackoff(t *testing.T) {
 			t.Errorf("the change waited for %v", waited)
 		}
 
-		time.Sleep(2 * time.Hour)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Hour)
 		if n := q.Stats().Delivered - before; n != 1 || q.Len() != 0 {
 			t.Errorf("%d deliveries, %d wait; want 1 and none", n, q.Len())
 		}

@@ -45,8 +45,7 @@ func episode(t *testing.T, seed uint64) report {
 	}
 
 	w.settle()
-	time.Sleep(2 * time.Hour)
-	synctest.Wait()
+	synctest.Sleep(2 * time.Hour)
 	result := check(t, w, followers)
 
 	cancel()

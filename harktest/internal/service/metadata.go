@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
 	appsv1 "k8s.io/api/apps/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -13,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	utilrand "k8s.io/apimachinery/pkg/util/rand"
-	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/gocampus/hark/harktest/internal/kind"
 )
@@ -51,7 +52,7 @@ const (
 // setSystemMetadata sets the UID, creation time, generated name and generation
 // of a new object.
 func setSystemMetadata(k *kind.Kind, m metav1.Object) {
-	m.SetUID(uuid.NewUUID())
+	m.SetUID(types.UID(uuid.New().String()))
 	m.SetCreationTimestamp(timestamp(time.Now()))
 	if base := m.GetGenerateName(); base != "" && m.GetName() == "" {
 		m.SetName(base[:min(len(base), maxNamePrefixLength)] + utilrand.String(nameSuffixLength))

@@ -31,7 +31,7 @@ func (s *Story) enqueueBudgets(namespace string) {
 // many pods may be evicted. The returned delay is always 0, because each change
 // of a pod queues the budget.
 func (s *Story) reconcileBudget(ref Ref) time.Duration {
-	budget := getObject[policyv1.PodDisruptionBudget](s, ref)
+	budget := s.getObject[policyv1.PodDisruptionBudget](ref)
 	if budget == nil {
 		return 0
 	}
@@ -48,7 +48,7 @@ func (s *Story) reconcileBudget(ref Ref) time.Duration {
 		return 0
 	}
 
-	update(s, ref, "status", func(latest *policyv1.PodDisruptionBudget) {
+	s.update(ref, "status", func(latest *policyv1.PodDisruptionBudget) {
 		setBudgetStatus(&latest.Status, budget.Generation, pods, desired)
 	})
 	return 0
@@ -76,7 +76,7 @@ func (s *Story) countBudgetPods(
 	pods := budgetPods{disrupted: map[string]metav1.Time{}}
 	countedSets := map[types.UID]bool{}
 	for _, ref := range s.cluster.List(podResource, budget.Namespace) {
-		pod := getObject[corev1.Pod](s, ref)
+		pod := s.getObject[corev1.Pod](ref)
 		if pod == nil || !selector.Matches(labels.Set(pod.Labels)) {
 			continue
 		}
@@ -111,7 +111,7 @@ func (s *Story) replicaSetOfPod(pod *corev1.Pod) *appsv1.ReplicaSet {
 	}
 
 	setKey := watch.Key{Namespace: pod.Namespace, Name: owner.Name}
-	set := getObject[appsv1.ReplicaSet](s, Ref{Resource: replicaSetResource, Key: setKey})
+	set := s.getObject[appsv1.ReplicaSet](Ref{Resource: replicaSetResource, Key: setKey})
 	if set == nil || set.UID != owner.UID {
 		return nil
 	}

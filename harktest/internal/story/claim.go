@@ -22,12 +22,12 @@ import (
 // reconcileClaim makes a claim Bound, with the capacity that it requests. It
 // creates no volume.
 func (s *Story) reconcileClaim(ref Ref) time.Duration {
-	claim := getObject[corev1.PersistentVolumeClaim](s, ref)
+	claim := s.getObject[corev1.PersistentVolumeClaim](ref)
 	if claim == nil || claim.DeletionTimestamp != nil {
 		return 0
 	}
 
-	update(s, ref, "status", func(claim *corev1.PersistentVolumeClaim) {
+	s.update(ref, "status", func(claim *corev1.PersistentVolumeClaim) {
 		claim.Status.Phase = corev1.ClaimBound
 		claim.Status.AccessModes = claim.Spec.AccessModes
 		claim.Status.Capacity = claim.Spec.Resources.Requests
@@ -125,7 +125,7 @@ func (s *Story) applyRetentionPolicy(set *appsv1.StatefulSet, ordinal int, pod *
 
 		owners = append(owners, wanted...)
 		if !reflect.DeepEqual(owners, claim.GetOwnerReferences()) {
-			update(s, ref, "", func(claim metav1.Object) { claim.SetOwnerReferences(owners) })
+			s.update(ref, "", func(claim metav1.Object) { claim.SetOwnerReferences(owners) })
 		}
 	}
 }

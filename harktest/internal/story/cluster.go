@@ -307,14 +307,14 @@ func (c *cluster) Delete(ref Ref, o metav1.DeleteOptions) error {
 
 // getObject is like cluster.Get, but returns the object as a *T. It returns nil
 // if the object does not exist or has another type.
-func getObject[T any](s *Story, ref Ref) *T {
+func (s *Story) getObject[T any](ref Ref) *T {
 	obj, _ := any(s.cluster.Get(ref)).(*T)
 	return obj
 }
 
 // controlledBy returns the objects of the Go type T whose controller is owner,
 // in no particular order.
-func controlledBy[T metav1.Object](s *Story, owner metav1.Object) (objects []T) {
+func (s *Story) controlledBy[T metav1.Object](owner metav1.Object) (objects []T) {
 	for dependent := range s.dependents[owner.GetUID()] {
 		if obj, ok := s.cluster.Get(dependent).(T); ok && metav1.IsControlledBy(obj, owner) {
 			objects = append(objects, obj)
@@ -326,7 +326,7 @@ func controlledBy[T metav1.Object](s *Story, owner metav1.Object) (objects []T) 
 // update is like cluster.Update, for an object of the Go type T. If the write
 // fails, it marks the object that is being reconciled for a retry, and returns
 // false.
-func update[T metav1.Object](s *Story, ref Ref, subresource string, change func(T)) bool {
+func (s *Story) update[T metav1.Object](ref Ref, subresource string, change func(T)) bool {
 	err := s.cluster.Update(ref, subresource, func(obj metav1.Object) { change(obj.(T)) })
 	return s.recordWrite(err)
 }

@@ -31,7 +31,7 @@ const revisionAnnotation = "deployment.kubernetes.io/revision"
 // a replica set queues the deployment for the step after it, so the returned
 // delay is always 0.
 func (s *Story) reconcileDeployment(ref Ref) time.Duration {
-	deployment := getObject[appsv1.Deployment](s, ref)
+	deployment := s.getObject[appsv1.Deployment](ref)
 	if deployment == nil || deployment.DeletionTimestamp != nil {
 		return 0
 	}
@@ -60,7 +60,7 @@ func (s *Story) reconcileDeployment(ref Ref) time.Duration {
 
 	if next := nextRevision(old); newest != nil && revisionOf(newest) < next {
 		// A rollback reuses an old set, which now gets the highest revision.
-		update(s, refTo(replicaSetResource, newest), "", func(set *appsv1.ReplicaSet) {
+		s.update(refTo(replicaSetResource, newest), "", func(set *appsv1.ReplicaSet) {
 			metav1.SetMetaDataAnnotation(&set.ObjectMeta, revisionAnnotation, strconv.Itoa(next))
 		})
 		return 0
@@ -86,7 +86,7 @@ func (s *Story) updateDeploymentStatus(
 	read *appsv1.Deployment, change func(*appsv1.Deployment),
 ) bool {
 	isCurrent := false
-	ok := update(s, refTo(deploymentResource, read), "status", func(latest *appsv1.Deployment) {
+	ok := s.update(refTo(deploymentResource, read), "status", func(latest *appsv1.Deployment) {
 		isCurrent = latest.UID == read.UID && latest.Generation == read.Generation
 		if isCurrent {
 			change(latest)
@@ -148,7 +148,7 @@ func (s *Story) scalePaused(sets []*appsv1.ReplicaSet, want int32) {
 
 func (s *Story) scaleReplicaSet(set *appsv1.ReplicaSet, replicas int32) {
 	if *set.Spec.Replicas != replicas {
-		update(s, refTo(replicaSetResource, set), "", func(set *appsv1.ReplicaSet) {
+		s.update(refTo(replicaSetResource, set), "", func(set *appsv1.ReplicaSet) {
 			set.Spec.Replicas = &replicas
 		})
 	}
@@ -164,7 +164,7 @@ func replicaSetName(deployment, hash string) string {
 // replicaSetsOf returns the replica sets that a deployment controls and that are
 // not being deleted, the lowest revision first.
 func (s *Story) replicaSetsOf(d *appsv1.Deployment) []*appsv1.ReplicaSet {
-	sets := controlledBy[*appsv1.ReplicaSet](s, d)
+	sets := s.controlledBy[*appsv1.ReplicaSet](d)
 	sets = slices.DeleteFunc(sets, func(set *appsv1.ReplicaSet) bool { return set.DeletionTimestamp != nil })
 	slices.SortFunc(sets, func(a, b *appsv1.ReplicaSet) int {
 		return revisionOf(a) - revisionOf(b)

@@ -53,7 +53,7 @@ func TestReconcileDeployment_doesNotObserveAConcurrentChange(t *testing.T) {
 			interrupted := false
 			hook := func(next, _ runtime.Object) {
 				if set, ok := next.(*appsv1.ReplicaSet); ok && duringWrite(set) {
-					interrupted = update(s, ref, "", func(d *appsv1.Deployment) {
+					interrupted = s.update(ref, "", func(d *appsv1.Deployment) {
 						d.Spec.Template.Spec.Containers[0].Image = "v2"
 					})
 				}
@@ -66,14 +66,14 @@ func TestReconcileDeployment_doesNotObserveAConcurrentChange(t *testing.T) {
 			s.reconcileDeployment(ref)
 			if !interrupted {
 				s.cluster.Poll(func(change Change) { s.handleChange(t.Context(), change) })
-				update(s, ref, "", func(d *appsv1.Deployment) { *d.Spec.Replicas = 2 })
+				s.update(ref, "", func(d *appsv1.Deployment) { *d.Spec.Replicas = 2 })
 				s.reconcileDeployment(ref)
 			}
 			if !interrupted {
 				t.Fatal("the image was not changed")
 			}
 
-			d = getObject[appsv1.Deployment](s, ref)
+			d = s.getObject[appsv1.Deployment](ref)
 			if d.Status.ObservedGeneration >= d.Generation {
 				t.Errorf("observedGeneration is %d; want less than %d, which has the new image",
 					d.Status.ObservedGeneration, d.Generation)

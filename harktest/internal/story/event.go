@@ -3,11 +3,11 @@ package story
 import (
 	"fmt"
 	"time"
+	"uuid"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
@@ -55,7 +55,7 @@ func (s *Story) nextEventName(objectName string) string {
 	s.eventCount++
 	name := fmt.Sprintf("%s.%x", objectName, time.Now().UnixNano()+s.eventCount)
 	if len(name) > validation.DNS1123SubdomainMaxLength {
-		return string(uuid.NewUUID())
+		return uuid.New().String()
 	}
 	return name
 }

@@ -89,7 +89,7 @@ func (s *Story) collectGarbage(ref Ref, obj metav1.Object) {
 	case obj.GetDeletionTimestamp() == nil:
 		s.collectDependent(ref, obj)
 	case slices.ContainsFunc(obj.GetFinalizers(), isStorageProtectionFinalizer):
-		update(s, ref, "", func(object metav1.Object) {
+		s.update(ref, "", func(object metav1.Object) {
 			kept := slices.DeleteFunc(object.GetFinalizers(), isStorageProtectionFinalizer)
 			object.SetFinalizers(kept)
 		})
@@ -171,7 +171,7 @@ func (s *Story) collectDependent(ref Ref, obj metav1.Object) {
 	case len(living) == len(owners):
 		return
 	case len(living) > 0:
-		update(s, ref, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
+		s.update(ref, "", func(object metav1.Object) { object.SetOwnerReferences(living) })
 		return
 	case hasWaitingOwner && len(s.dependents[uid]) > 0:
 		// Suppose that A and B own each other, and A is deleted in the foreground.
@@ -230,7 +230,7 @@ func (s *Story) mayFormOwnerCycle(uid types.UID) bool {
 // unblockOwners sets blockOwnerDeletion to false in all owner references of an
 // object, so that its owners no longer wait for it.
 func (s *Story) unblockOwners(ref Ref) {
-	update(s, ref, "", func(object metav1.Object) {
+	s.update(ref, "", func(object metav1.Object) {
 		refs := object.GetOwnerReferences()
 		for i := range refs {
 			refs[i].BlockOwnerDeletion = new(false)
@@ -244,7 +244,7 @@ func (s *Story) orphanDependents(owner metav1.Object) {
 	uid := owner.GetUID()
 	isOwner := func(ownerRef metav1.OwnerReference) bool { return ownerRef.UID == uid }
 	for dependent := range s.dependents[uid] {
-		update(s, dependent, "", func(object metav1.Object) {
+		s.update(dependent, "", func(object metav1.Object) {
 			object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), isOwner))
 		})
 	}
@@ -252,7 +252,7 @@ func (s *Story) orphanDependents(owner metav1.Object) {
 
 func (s *Story) removeFinalizer(ref Ref, finalizer string) {
 	matches := func(f string) bool { return f == finalizer }
-	update(s, ref, "", func(object metav1.Object) {
+	s.update(ref, "", func(object metav1.Object) {
 		object.SetFinalizers(slices.DeleteFunc(object.GetFinalizers(), matches))
 	})
 }

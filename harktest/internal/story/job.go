@@ -40,7 +40,7 @@ type jobPods struct {
 // have failed. It returns 0, because it waits for changes of the pods and not
 // for a time.
 func (s *Story) reconcileJob(ref Ref) time.Duration {
-	job := getObject[batchv1.Job](s, ref)
+	job := s.getObject[batchv1.Job](ref)
 	if job == nil || !needsJobController(job) {
 		return 0
 	}
@@ -57,7 +57,7 @@ func (s *Story) reconcileJob(ref Ref) time.Duration {
 	// The status describes the pods as they were before this step. The creation
 	// or deletion of a pod queues its owner (see handleChange), so the next
 	// reconcile of the job corrects the counts.
-	update(s, ref, "status", func(latest *batchv1.Job) { setJobStatus(&latest.Status, job, pods) })
+	s.update(ref, "status", func(latest *batchv1.Job) { setJobStatus(&latest.Status, job, pods) })
 	return 0
 }
 
@@ -79,7 +79,7 @@ func (s *Story) trackJobPods(job *batchv1.Job) (pods jobPods) {
 	if s.endedPods[job.UID] == nil {
 		s.endedPods[job.UID] = map[types.UID]*corev1.Pod{}
 	}
-	for _, pod := range controlledBy[*corev1.Pod](s, job) {
+	for _, pod := range s.controlledBy[*corev1.Pod](job) {
 		switch {
 		case hasEnded(pod):
 			s.endedPods[job.UID][pod.UID] = pod

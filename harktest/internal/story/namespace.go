@@ -22,7 +22,7 @@ func (s *Story) enqueueNamespace(name string) {
 // and removes its finalizer once it is empty. Until Options.NamespaceDelay has
 // passed since the deletion, it does nothing and returns the remaining time.
 func (s *Story) reconcileNamespace(ref Ref) time.Duration {
-	namespace := getObject[corev1.Namespace](s, ref)
+	namespace := s.getObject[corev1.Namespace](ref)
 	if namespace == nil || namespace.DeletionTimestamp == nil {
 		return 0
 	}
@@ -41,7 +41,7 @@ func (s *Story) reconcileNamespace(ref Ref) time.Duration {
 		return 0
 	}
 
-	update(s, ref, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil })
+	s.update(ref, "finalize", func(empty *corev1.Namespace) { empty.Spec.Finalizers = nil })
 	return 0
 }
 

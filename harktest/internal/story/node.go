@@ -75,13 +75,13 @@ func (s *Story) newNode(name string, index int) *corev1.Node {
 // node lifecycle controller of a real cluster does. It returns 0, because it
 // never needs a requeue after a delay.
 func (s *Story) reconcileNode(ref Ref) time.Duration {
-	node := getObject[corev1.Node](s, ref)
+	node := s.getObject[corev1.Node](ref)
 	if node == nil || !isNodeReady(node) {
 		return 0
 	}
 
 	if slices.ContainsFunc(node.Spec.Taints, isNotReadyTaint) {
-		update(s, ref, "", func(node *corev1.Node) {
+		s.update(ref, "", func(node *corev1.Node) {
 			node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isNotReadyTaint)
 		})
 	}

@@ -57,7 +57,7 @@ func (s *Story) isInStage(uid types.UID, stage podStage) bool {
 
 // reconcilePod does the work of a scheduler and a kubelet for a pod.
 func (s *Story) reconcilePod(ref Ref) time.Duration {
-	pod := getObject[corev1.Pod](s, ref)
+	pod := s.getObject[corev1.Pod](ref)
 	switch {
 	case pod == nil:
 		return 0
@@ -115,7 +115,7 @@ func (s *Story) startPod(ref Ref, pod *corev1.Pod) time.Duration {
 
 	ip := s.allocatePodIP()
 	host := s.hostIP(slices.Index(s.nodes, pod.Spec.NodeName))
-	started := update(s, ref, "status", func(latest *corev1.Pod) {
+	started := s.update(ref, "status", func(latest *corev1.Pod) {
 		setRunningStatus(latest, ip, host)
 	})
 	if !started {
@@ -161,7 +161,7 @@ func (s *Story) completePod(ref Ref, pod *corev1.Pod) time.Duration {
 	if left > 0 {
 		return left
 	}
-	update(s, ref, "status", setSucceededStatus)
+	s.update(ref, "status", setSucceededStatus)
 	return 0
 }
 

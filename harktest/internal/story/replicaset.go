@@ -19,7 +19,7 @@ var replicaSetKind = appsv1.SchemeGroupVersion.WithKind("ReplicaSet")
 // gets its status updated. The returned delay is always 0, because each change
 // of a pod queues its set.
 func (s *Story) reconcileReplicaSet(ref Ref) time.Duration {
-	set := getObject[appsv1.ReplicaSet](s, ref)
+	set := s.getObject[appsv1.ReplicaSet](ref)
 	if set == nil {
 		return 0
 	}
@@ -39,7 +39,7 @@ func (s *Story) reconcileReplicaSet(ref Ref) time.Duration {
 // which to delete them: unready pods before ready ones, and then the newest
 // first.
 func (s *Story) podsInDeletionOrder(set *appsv1.ReplicaSet) []*corev1.Pod {
-	pods := controlledBy[*corev1.Pod](s, set)
+	pods := s.controlledBy[*corev1.Pod](set)
 	pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return !isActive(pod) })
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int {
 		switch {
@@ -78,7 +78,7 @@ func (s *Story) scalePods(set *appsv1.ReplicaSet, pods []*corev1.Pod) {
 // available at once. generation is the one that the reconcile has read, because
 // the spec may have changed since.
 func (s *Story) updateReplicaSetStatus(ref Ref, generation int64, replicas, ready int32) {
-	update(s, ref, "status", func(set *appsv1.ReplicaSet) {
+	s.update(ref, "status", func(set *appsv1.ReplicaSet) {
 		set.Status.Replicas = replicas
 		set.Status.FullyLabeledReplicas = replicas
 		set.Status.ReadyReplicas = ready

@@ -17,7 +17,7 @@ func TestReconcileReplicaSet_doesNotObserveAConcurrentChange(t *testing.T) {
 	var s *Story
 	s = newHookedStory(t, func(next, _ runtime.Object) {
 		if _, ok := next.(*corev1.Pod); ok {
-			update(s, ref, "", func(set *appsv1.ReplicaSet) { *set.Spec.Replicas = 2 })
+			s.update(ref, "", func(set *appsv1.ReplicaSet) { *set.Spec.Replicas = 2 })
 		}
 	})
 	if err := s.cluster.Create(ref, set); err != nil {
@@ -25,7 +25,7 @@ func TestReconcileReplicaSet_doesNotObserveAConcurrentChange(t *testing.T) {
 	}
 
 	s.reconcileReplicaSet(ref)
-	set = getObject[appsv1.ReplicaSet](s, ref)
+	set = s.getObject[appsv1.ReplicaSet](ref)
 	if set.Status.ObservedGeneration != 1 || set.Generation != 2 {
 		t.Errorf("generation %d of %d is observed; want 1 of 2", set.Status.ObservedGeneration, set.Generation)
 	}

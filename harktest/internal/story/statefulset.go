@@ -29,7 +29,7 @@ var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 // replaces the pods of older templates. The returned delay is always 0, because
 // each change of a pod queues its set.
 func (s *Story) reconcileStatefulSet(ref Ref) time.Duration {
-	set := getObject[appsv1.StatefulSet](s, ref)
+	set := s.getObject[appsv1.StatefulSet](ref)
 	if set == nil || set.DeletionTimestamp != nil {
 		return 0
 	}
@@ -47,7 +47,7 @@ func (s *Story) reconcileStatefulSet(ref Ref) time.Duration {
 
 	// The status describes the pods as they were before this step. Each created
 	// or deleted pod queues the set again, which corrects it.
-	update(s, ref, "status", func(latest *appsv1.StatefulSet) {
+	s.update(ref, "status", func(latest *appsv1.StatefulSet) {
 		setStatefulSetStatus(&latest.Status, set, pods)
 	})
 	return 0
@@ -130,14 +130,14 @@ func (s *Story) adoptOrdinalPods(set *appsv1.StatefulSet) map[int]*corev1.Pod {
 			continue
 		}
 
-		switch pod := getObject[corev1.Pod](s, ref); {
+		switch pod := s.getObject[corev1.Pod](ref); {
 		case pod == nil:
 			// It was deleted after the list.
 		case metav1.IsControlledBy(pod, set):
 			pods[ordinal] = pod
 		case metav1.GetControllerOf(pod) == nil && selector.Matches(labels.Set(pod.Labels)):
 			pods[ordinal] = pod
-			update(s, ref, "", func(orphan *corev1.Pod) {
+			s.update(ref, "", func(orphan *corev1.Pod) {
 				owner := metav1.NewControllerRef(set, statefulSetKind)
 				orphan.OwnerReferences = append(orphan.OwnerReferences, *owner)
 			})

@@ -79,8 +79,8 @@ type entry struct {
 
 // Decode returns a new T, which the caller may modify. The result and the errors
 // are those of codec.Decode.
-func Decode[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
-	result, err := DecodeAs(c, reflect.TypeFor[*T](), kind, object)
+func (c *Cache) Decode[T any](kind kube.Kind, object *wire.Object) (*T, error) {
+	result, err := c.DecodeAs(reflect.TypeFor[*T](), kind, object)
 	if err != nil {
 		return nil, err
 	}
@@ -88,9 +88,7 @@ func Decode[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 }
 
 // DecodeAs is like Decode for a pointer type that is known only at run time.
-func DecodeAs(
-	c *Cache, pointerType reflect.Type, kind kube.Kind, object *wire.Object,
-) (any, error) {
+func (c *Cache) DecodeAs(pointerType reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
 	if object == nil {
 		// Let codec.Decode report the missing object.
 		return decode(pointerType, kind, object)

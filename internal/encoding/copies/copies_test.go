@@ -62,7 +62,7 @@ func readOften[T any](t *testing.T, c *Cache, object *wire.Object, change func(*
 
 	before := decodings.Load()
 	for n := range 5 {
-		got, err := Decode[T](c, sites, object)
+		got, err := c.Decode[T](sites, object)
 		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(err, wantErr) {
 			t.Errorf("read %d returns %v, %v; want %v, %v", n, got, err, want, wantErr)
 		}

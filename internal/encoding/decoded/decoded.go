@@ -65,14 +65,14 @@ const (
 // listLength is the number of objects that the List returns, or NoList for a
 // Get. With ReadOnly, it helps to decide whether the object is read so often
 // that it should stay decoded: see heat.go.
-func Read[T any](
-	c *Cache, kind kube.Kind, object *wire.Object, access Access, listLength int,
+func (c *Cache) Read[T any](
+	kind kube.Kind, object *wire.Object, access Access, listLength int,
 ) (*T, error) {
 	if object == nil {
 		return nil, errNoObject
 	}
 	if access == ReadWrite {
-		return take[T](c, kind, object)
+		return c.take[T](kind, object)
 	}
 
 	// If T is a view, a struct with only some fields of the kind, it was already
@@ -85,14 +85,14 @@ func Read[T any](
 	// watch or list, so such an object is cloned. For a stored object, Clone
 	// returns the object itself.
 	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
-	value, err := valuesOf[T](c, kind.GVK).Read(object.Clone(), listLength, decodeT)
+	value, err := c.valuesOf[T](kind.GVK).Read(object.Clone(), listLength, decodeT)
 	result, _ := value.(*T)
 	return result, err
 }
 
 // Share is like Read with ReadOnly, for an event handler. Handlers see every
 // version of every object, so their reads do not make an object hot.
-func Share[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
+func (c *Cache) Share[T any](kind kube.Kind, object *wire.Object) (*T, error) {
 	if object == nil {
 		return nil, errNoObject
 	}
@@ -103,7 +103,7 @@ func Share[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 	}
 
 	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
-	value, err := valuesOf[T](c, kind.GVK).Share(object.Clone(), decodeT)
+	value, err := c.valuesOf[T](kind.GVK).Share(object.Clone(), decodeT)
 	result, _ := value.(*T)
 	return result, err
 }
@@ -114,7 +114,7 @@ func Share[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
 //
 // Borrow fails if the object is nil, or with the error of codec.Decode or of
 // read.
-func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) error) error {
+func (c *Cache) Borrow[T any](kind kube.Kind, object *wire.Object, read func(*T) error) error {
 	if object == nil {
 		return errNoObject
 	}
@@ -125,7 +125,7 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) 
 	}
 
 	decodeT := func(o *wire.Object) (any, error) { return decode[T](&kind, o) }
-	return valuesOf[T](c, kind.GVK).Borrow(object.Clone(), decodeT, func(value any) error {
+	return c.valuesOf[T](kind.GVK).Borrow(object.Clone(), decodeT, func(value any) error {
 		return read(value.(*T))
 	})
 }
@@ -133,22 +133,22 @@ func Borrow[T any](c *Cache, kind kube.Kind, object *wire.Object, read func(*T) 
 // take returns a T that the caller may modify. If an earlier Borrow has left a
 // value that nobody else can still hold, take returns that. Otherwise it
 // decodes a new one.
-func take[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
-	if taken := valuesOf[T](c, kind.GVK).Take(object); taken != nil {
+func (c *Cache) take[T any](kind kube.Kind, object *wire.Object) (*T, error) {
+	if taken := c.valuesOf[T](kind.GVK).Take(object); taken != nil {
 		return taken.(*T), nil
 	}
-	return copies.Decode[T](&c.copies, kind, object)
+	return c.copies.Decode[T](kind, object)
 }
 
 // Copy is like Read with ReadWrite, for a pointer type that is known only at run
 // time. It always makes a new value, and never takes that of a Borrow.
 func (c *Cache) Copy(pointerType reflect.Type, kind kube.Kind, object *wire.Object) (any, error) {
-	return copies.DecodeAs(&c.copies, pointerType, kind, object)
+	return c.copies.DecodeAs(pointerType, kind, object)
 }
 
 // valuesOf returns the Values for a kind and the type T, and adds them if they
 // are missing.
-func valuesOf[T any](c *Cache, gvk schema.GroupVersionKind) *Values {
+func (c *Cache) valuesOf[T any](gvk schema.GroupVersionKind) *Values {
 	for {
 		first := c.entries.Load()
 		for e := first; e != nil; e = e.next {

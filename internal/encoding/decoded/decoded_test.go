@@ -29,7 +29,7 @@ import (
 var views Cache
 
 func get[T any](c *Cache, kind kube.Kind, object *wire.Object) (*T, error) {
-	return Read[T](c, kind, object, ReadOnly, NoList)
+	return c.Read[T](kind, object, ReadOnly, NoList)
 }
 
 // mustView fails the test if view returns an error.
@@ -246,12 +246,12 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	take := func() *corev1.Pod {
 		return mustView(t, func(o *wire.Object) (*corev1.Pod, error) {
-			return take[corev1.Pod](&views, podKind, o)
+			return views.take[corev1.Pod](podKind, o)
 		}, kept)
 	}
 
 	var borrowed *corev1.Pod
-	err := Borrow(&views, podKind, kept, func(p *corev1.Pod) error {
+	err := views.Borrow(podKind, kept, func(p *corev1.Pod) error {
 		borrowed = p
 		if take() == borrowed {
 			t.Error("Take got a result during its Borrow")
@@ -335,8 +335,8 @@ func TestRead_freesTheValueOfADeletedObject(t *testing.T) {
 		stored := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 		var cache Cache
 		// Two long lists make the object hot, so it keeps its value.
-		_, _ = Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
-		value, err := Read[corev1.Pod](&cache, podKind, stored, ReadOnly, longList)
+		_, _ = cache.Read[corev1.Pod](podKind, stored, ReadOnly, longList)
+		value, err := cache.Read[corev1.Pod](podKind, stored, ReadOnly, longList)
 
 		watched := weak.Make(value)
 		for n := 0; n < 1000 && watched.Value() != nil; n++ {

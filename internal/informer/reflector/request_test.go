@@ -50,8 +50,7 @@ func inBothModes(t *testing.T, test func(*testing.T, Options)) {
 func statusAfter(t *testing.T, d time.Duration, source protocol.Source, o Options) Status {
 	r := New(source, discardSink{}, o)
 	go r.Run(t.Context())
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 	return r.Status()
 }
 

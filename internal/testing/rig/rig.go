@@ -119,8 +119,7 @@ func (f RunFunc) Run(ctx context.Context) error { return f(ctx) }
 // Settle lets virtual time pass, and then waits until all other goroutines of
 // the testing/synctest bubble are blocked.
 func Settle(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // Must ends the test if err is not nil.

@@ -71,8 +71,7 @@ func runScenario(t *testing.T, server *harktest.Server) {
 	}
 	wantSummary := func(when string, want map[string]string) {
 		t.Helper()
-		time.Sleep(time.Minute) // of virtual time, for pods and controller to settle
-		synctest.Wait()
+		synctest.Sleep(time.Minute) // of virtual time, for pods and controller to settle
 		if err := server.Get(t.Context(), summary); err != nil || !maps.Equal(summary.Data, want) {
 			t.Fatalf("%s: summary %v, %v; want %v", when, summary.Data, err, want)
 		}

@@ -209,8 +209,7 @@ func TestEngine_takesTheOutcomeFromTheResultOfTheProgram(t *testing.T) {
 		for _, name := range []string{"fails", "again", "park", "later"} {
 			w.set(pods, name)
 		}
-		time.Sleep(24 * time.Hour)
-		synctest.Wait()
+		synctest.Sleep(24 * time.Hour)
 		want := map[string]int{"fails": 3, "again": 6, "park": 1, "later": 3}
 		if d := cmp.Diff(want, tries); d != "" {
 			t.Errorf("runs (-want +got):\n%s", d)

@@ -328,8 +328,7 @@ func TestEngine_runsALaterDeletionBehindAFailingOne(t *testing.T) {
 
 		// The failing deletion holds up the second object only for
 		// newObjectPatience, which is a minute.
-		time.Sleep(70 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(70 * time.Second)
 
 		runs := w.requests()
 		if last := fmt.Sprint(runs[len(runs)-1].Last["spec"]); last != "2" {

@@ -47,8 +47,7 @@ func TestState_keepsParkedKeysAndFailuresOverARestart(t *testing.T) {
 		w.set(pods, "fails")
 		w.expectRuns(5)
 
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if kept == nil || len(kept.Keys) != 4 {
 			t.Fatalf("after two seconds the saved state is %+v; want a parked and a failing key", kept)
 		}

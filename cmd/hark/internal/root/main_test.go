@@ -191,8 +191,7 @@ func TestEndsAfter_setsNoDeadline(t *testing.T) {
 		if deadline, ok := ctx.Deadline(); ok {
 			t.Errorf("it shows %s, which makes client-go's rate limiter fail early", deadline)
 		}
-		time.Sleep(time.Minute) // virtual time
-		synctest.Wait()
+		synctest.Sleep(time.Minute) // virtual time
 		if context.Cause(ctx) != cmdutil.ErrTimeUp {
 			t.Errorf("cause %v; want %v", context.Cause(ctx), cmdutil.ErrTimeUp)
 		}

@@ -477,8 +477,7 @@ func (w *world) stored(name string) client.Object {
 
 // settle waits for several of client-go's longest backoffs. Then it records calls, errors and reads.
 func (w *world) settle() {
-	time.Sleep(3 * time.Minute)
-	synctest.Wait()
+	synctest.Sleep(3 * time.Minute)
 
 	w.locked(func() {
 		w.see(w.calls, w.failures)

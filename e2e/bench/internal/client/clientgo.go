@@ -72,7 +72,7 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 	s.getLast = func() error { return reconcile(s.job.Last.String()) }
 	go func() {
 		cache.WaitForCacheSync(context.Background().Done(), informer.HasSynced)
-		runWorker(s, q, s.job.Last.String(), reconcile)
+		s.runWorker(q, s.job.Last.String(), reconcile)
 	}()
 	go informer.RunWithContext(context.Background())
 	return nil

@@ -70,7 +70,7 @@ func startWholePipeline(s *session, client *kube.Client) {
 		s.reads = []read{{name: ListCPU, do: listAll}}
 	}
 
-	go runWorker(s, q, s.job.Last, func(k watch.Key) error {
+	go s.runWorker(q, s.job.Last, func(k watch.Key) error {
 		object, _ := objects.Informer.Store().Get(k) // the benchmark deletes no objects
 		return codec.Decode(kind.GVK, object, input.New(kind))
 	})
@@ -93,7 +93,7 @@ func startViewPipeline(s *session, client *kube.Client) {
 	go func() { panic(shared.Run(ctx)) }() // it ends with the process
 	go func() {
 		utilruntime.Must(shared.WaitSync(ctx))
-		runWorker(s, q, s.job.Last, func(k hark.Key) error {
+		s.runWorker(q, s.job.Last, func(k hark.Key) error {
 			_, err := pods.GetReadOnly(ctx, k)
 			return err
 		})

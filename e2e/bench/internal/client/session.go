@@ -70,7 +70,7 @@ type queue[K comparable] interface {
 // runWorker is the worker of a side that has a queue of its own. It calls
 // handle for each key of q, and records the call. It panics if handle fails.
 // last is Job.Last in the queue's type of key.
-func runWorker[K comparable](s *session, q queue[K], last K, handle func(K) error) {
+func (s *session) runWorker[K comparable](q queue[K], last K, handle func(K) error) {
 	for {
 		k, shutdown := q.Get()
 		if shutdown {

@@ -116,7 +116,7 @@ func newWorkload(namespace string, app int) workload {
 	w.name = w.template.Labels["app"]
 
 	// Most workloads are small, and a few are much larger.
-	w.replicas = pick(w.random, 1, 1, 1, 2, 2, 3)
+	w.replicas = w.random.pick(1, 1, 1, 2, 2, 3)
 	if w.IntN(12) == 0 {
 		w.replicas = 4 + w.count(10)
 	}

@@ -27,7 +27,7 @@ var samplePod = sync.OnceValue(func() *corev1.Pod { return podgen.Pod(0, podgen.
 // pods returns a running pod for each replica of a workload, which is one
 // application in one namespace.
 func (w workload) pods() (pods []client.Object) {
-	ownerKind := pick(w.random,
+	ownerKind := w.random.pick(
 		"ReplicaSet", "ReplicaSet", "ReplicaSet", "ReplicaSet", "Job", "StatefulSet")
 	prototype := w.podPrototype(ownerKind)
 

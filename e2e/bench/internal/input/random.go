@@ -23,11 +23,11 @@ func newRandom(purpose string, n int) random {
 }
 
 // pick returns one of the choices. Repeat a choice to make it more likely.
-func pick[T any](r random, choices ...T) T { return choices[r.IntN(len(choices))] }
+func (r random) pick[T any](choices ...T) T { return choices[r.IntN(len(choices))] }
 
 // prefixOf returns the first n choices, for a random n from 0 to all of them.
 // So a choice is never returned without those before it.
-func prefixOf[T any](r random, choices ...T) []T { return choices[:r.IntN(len(choices)+1)] }
+func (r random) prefixOf[T any](choices ...T) []T { return choices[:r.IntN(len(choices)+1)] }
 
 // count returns a number that is mostly small, and sometimes several times the
 // mean. It is exponentially distributed, and rounded down.

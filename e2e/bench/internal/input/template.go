@@ -18,8 +18,8 @@ func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 	t.Labels = labels.Set{"app": name, "pod-template-hash": r.hex(10)}
 	t.Annotations = labels.Set{}
 	recommended := []string{"name", "component", "part-of", "instance", "version"}
-	for _, label := range prefixOf(r, recommended...) {
-		t.Labels["app.kubernetes.io/"+label] = pick(r, name, r.words(1, ""))
+	for _, label := range r.prefixOf(recommended...) {
+		t.Labels["app.kubernetes.io/"+label] = r.pick(name, r.words(1, ""))
 	}
 	for range r.count(1.2) {
 		t.Annotations[r.words(2, ".io/")] = r.words(1+r.count(2), ",")
@@ -34,8 +34,8 @@ func (r random) podTemplate() (t corev1.PodTemplateSpec) {
 		TerminationGracePeriodSeconds: new(int64(30)),
 		EnableServiceLinks:            new(true),
 	}
-	t.Spec.SecurityContext = pick(r, &corev1.PodSecurityContext{}, samplePod().Spec.SecurityContext)
-	for range pick(r, 1, 1, 1, 1, 1, 2, 3) {
+	t.Spec.SecurityContext = r.pick(&corev1.PodSecurityContext{}, samplePod().Spec.SecurityContext)
+	for range r.pick(1, 1, 1, 1, 1, 2, 3) {
 		t.Spec.Containers = append(t.Spec.Containers, r.container())
 	}
 	for i := range r.count(1.8) {
@@ -51,7 +51,7 @@ func (r random) addVolume(spec *corev1.PodSpec, i int) {
 		SecretName:  r.words(3, "-"),
 		DefaultMode: new(int32(0o644)),
 	}
-	source := pick(r,
+	source := r.pick(
 		corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
 		corev1.VolumeSource{Secret: secret},
 	)
@@ -70,7 +70,7 @@ func (r random) container() corev1.Container {
 		ImagePullPolicy:          "IfNotPresent",
 		TerminationMessagePath:   "/dev/termination-log",
 		TerminationMessagePolicy: "File",
-		SecurityContext:          pick(r, nil, samplePod().Spec.Containers[0].SecurityContext),
+		SecurityContext:          r.pick(nil, samplePod().Spec.Containers[0].SecurityContext),
 	}
 	for range r.count(6) {
 		c.Env = append(c.Env, r.envVar(c.Name))
@@ -80,13 +80,13 @@ func (r random) container() corev1.Container {
 	}
 
 	port := 1024 + r.Int32N(9000)
-	for i, name := range prefixOf(r, "http", "metrics") {
+	for i, name := range r.prefixOf("http", "metrics") {
 		c.Ports = append(c.Ports, corev1.ContainerPort{
 			Name: name, ContainerPort: port + int32(i), Protocol: "TCP",
 		})
 	}
 	c.Resources = r.resources()
-	for _, probe := range prefixOf(r, &c.ReadinessProbe, &c.LivenessProbe) {
+	for _, probe := range r.prefixOf(&c.ReadinessProbe, &c.LivenessProbe) {
 		*probe = r.probe(port)
 	}
 	return c
@@ -117,7 +117,7 @@ func (r random) resources() (resources corev1.ResourceRequirements) {
 	// i is 0 for the requests and 1 for the limits. A request is the base
 	// amount doubled 0 to 2 times, and a limit is that amount doubled 3 to 5
 	// times, so a limit always exceeds its request.
-	for i, list := range prefixOf(r, &resources.Requests, &resources.Limits) {
+	for i, list := range r.prefixOf(&resources.Requests, &resources.Limits) {
 		milliCPU := int64(50) << (3*i + r.IntN(3))
 		memory := int64(32*mebibyte) << (3*i + r.IntN(3))
 		*list = corev1.ResourceList{

@@ -45,7 +45,7 @@ func suggestsCredential(name string) bool {
 func mayContainCredential(value string) bool {
 	// This is a login, as in redis://:password@host or user/password@host. An
 	// email address has neither character before its @.
-	if at := strings.LastIndex(value, "@"); at >= 0 && strings.ContainsAny(value[:at], ":/") {
+	if login, _, ok := strings.CutLast(value, "@"); ok && strings.ContainsAny(login, ":/") {
 		return true
 	}
 
