@@ -8,14 +8,11 @@ import (
 	"net/http"
 	"path"
 	"slices"
-	"strings"
 	"testing"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/rbac"
 	"github.com/gocampus/hark/harktest/internal/service"
 )
@@ -34,6 +31,14 @@ type permissionCheck struct {
 	forbidden map[rbac.Permission]string
 	// missingRoles are bound to the user in the first run, but do not exist.
 	missingRoles []string
+	// forbiddenIfEnforced holds what the user lacks for its owner references, unless
+	// Scenario.EnforceOwnerReferences puts that into forbidden.
+	forbiddenIfEnforced map[rbac.Permission]bool
+
+	early earlyBindings
+	// earlyRoles are the roles that the controller binds before they exist. They are
+	// known after the last run.
+	earlyRoles []string
 }
 
 // listRBAC returns all roles and bindings of a server.
@@ -86,13 +91,19 @@ func (r *trial) loadedPolicy() *rbac.Policy {
 // that choice cannot cause an alarm.
 func (c *checker) chooseUser(run *trial) {
 	policy := run.loadedPolicy()
-	c.permissions = permissionCheck{user: c.scenario.User, forbidden: map[rbac.Permission]string{}}
+	c.permissions = permissionCheck{
+		user:                c.scenario.User,
+		forbidden:           map[rbac.Permission]string{},
+		forbiddenIfEnforced: map[rbac.Permission]bool{},
+		early:               earlyBindings{missingRole: map[grantedBinding]string{}, hasFoundRole: map[grantedBinding]bool{}},
+	}
 	if c.permissions.user == "" {
 		c.permissions.user = mostPermitted(policy, run.permissions)
 	}
 
 	switch {
 	case c.permissions.user != "":
+		policy.AddDefaults()
 		c.permissions.missingRoles = policy.MissingRoles(c.permissions.user)
 	case len(run.loadedRBAC) > 0:
 		c.note("permissions are not checked, because no loaded binding allows any request of the controller: " +
@@ -119,59 +130,45 @@ func mostPermitted(policy *rbac.Policy, permissions map[rbac.Permission]bool) (b
 }
 
 // collectForbidden records the requests of a run that the user may not send.
-//
-// A role or binding that appears during the run counts for all of it. A controller may
-// well be refused until a step has granted it access, and then try again.
 func (c *checker) collectForbidden(t *testing.T, run *trial) {
-	user := c.permissions.user
-	if user == "" {
+	check := &c.permissions
+	if check.user == "" {
 		return
 	}
 	policy := run.loadedPolicy()
-	policy.AssumeDefaultRoles()
+	policy.AddDefaults()
+	needed := slices.AppendSeq(check.replayGrants(run, policy), maps.Keys(run.permissions))
 
-	needed := maps.Clone(run.permissions)
-	for _, change := range run.history.Changes {
-		if change.New == nil || !strings.HasSuffix(change.Resource, "."+rbacv1.GroupName) {
-			continue
+	forOwners := run.neededForOwners()
+	if c.scenario.EnforceOwnerReferences {
+		needed = append(needed, forOwners...)
+	}
+	for _, p := range forOwners {
+		if !c.scenario.EnforceOwnerReferences && !policy.Allows(check.user, p) {
+			check.forbiddenIfEnforced[p] = true
 		}
-		object := change.New.Copy()
-		if p, isNeeded := policy.NeededToGrant(user, object); isNeeded && isGrantByController(change) {
-			needed[p] = true
-		}
-		policy.Add(object)
 	}
 
 	subtest := ""
 	if run.plan.fault != noFault {
 		subtest = path.Base(t.Name())
 	}
-	for p := range needed {
-		if _, isKnown := c.permissions.forbidden[p]; !isKnown && !policy.Allows(user, p) {
-			c.permissions.forbidden[p] = subtest
+	for _, p := range needed {
+		if _, isKnown := check.forbidden[p]; !isKnown && !policy.Allows(check.user, p) {
+			check.forbidden[p] = subtest
 		}
 	}
 }
 
-// isGrantByController reports whether the controller has written a role or a binding
-// in a way that the server checks for an escalation of privileges. It does not check a
-// change of only the finalizers or the owners.
-func isGrantByController(change history.Change) bool {
-	if change.Author != service.Controller {
-		return false
+// neededForOwners returns what the controller's writes have needed if the cluster enforces
+// permissions for owner references.
+func (r *trial) neededForOwners() (needed []rbac.Permission) {
+	for _, change := range r.history.Changes {
+		if change.Author == service.Controller && change.New != nil {
+			needed = append(needed, rbac.NeededForOwners(r.server.kinds, change.Old, change.New)...)
+		}
 	}
-	if change.Old == nil {
-		return true
-	}
-
-	before, after := change.Old.Copy().(Object), change.New.Copy().(Object)
-	for _, object := range []Object{before, after} {
-		object.SetFinalizers(nil)
-		object.SetOwnerReferences(nil)
-		object.SetManagedFields(nil)
-		object.SetResourceVersion("")
-	}
-	return after.GetDeletionTimestamp() == nil && !equality.Semantic.DeepEqual(before, after)
+	return needed
 }
 
 // reportPermissions adds an alarm for each verb and resource that is forbidden. It
@@ -186,7 +183,13 @@ func (c *checker) reportPermissions(t *testing.T) {
 	for _, role := range check.missingRoles {
 		c.note("the %s is bound to the controller, but not loaded, so its rules are unknown", role)
 	}
+	if lacking := slices.Collect(maps.Keys(check.forbiddenIfEnforced)); len(lacking) > 0 {
+		c.note("%s", "the controller's owner references are refused on OpenShift, and wherever else they are "+
+			"enforced; set Scenario.EnforceOwnerReferences if it must run there"+
+			section("It then needs these rules:", rbac.FormatRules(lacking)...))
+	}
 
+	check.earlyRoles = check.forbidEarlyBindings()
 	byName := bySymptom(slices.Collect(maps.Keys(check.forbidden)))
 	var unaccepted []rbac.Permission
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
@@ -244,9 +247,15 @@ func (c *permissionCheck) describe(permissions []rbac.Permission) string {
 		requests = append(requests, line)
 	}
 
+	var earlyRoles []string
+	if slices.ContainsFunc(permissions, func(p rbac.Permission) bool { return p.Verb == "bind" }) {
+		earlyRoles = c.earlyRoles
+	}
+
 	return "forbidden requests" +
 		section("The loaded RBAC does not allow "+c.user+" to:", requests...) +
 		section("These roles are bound to it, but not loaded:", c.missingRoles...) +
+		section("It binds these roles before they exist. Create them first, or load them in Setup:", earlyRoles...) +
 		section("Add these rules:", rbac.FormatRules(permissions)...) +
 		section("If the controller works without them, add to the Scenario:", fmt.Sprintf("Accept: %#v", names))
 }

@@ -10,6 +10,8 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -75,21 +77,32 @@ func readingAfterConflict(j job) error {
 	return err
 }
 
-// bindingEdit returns a scenario whose controller binds the ClusterRole edit.
-func bindingEdit() harktest.Scenario {
-	binding := &rbacv1.RoleBinding{
-		Name:    "team",
-		RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "edit"},
-	}
+// granting returns a scenario whose controller creates Roles and RoleBindings in the given
+// order, and stops at the first error. Their owner references get the UID of its ConfigMap.
+func granting(objects ...harktest.Object) harktest.Scenario {
 	s := living(nil)
 	s.Controller = func(ctx context.Context, config *rest.Config) error {
-		bindings := kubernetes.NewForConfigOrDie(config).RbacV1().RoleBindings("default")
-		return onClientGo(func(job) error {
-			_, err := bindings.Create(ctx, binding.DeepCopy(), metav1.CreateOptions{})
-			if apierrors.IsAlreadyExists(err) {
-				return nil
+		api := kubernetes.NewForConfigOrDie(config).RbacV1()
+		create := func(object runtime.Object, owner types.UID) (err error) {
+			switch object := object.DeepCopyObject().(type) {
+			case *rbacv1.Role:
+				for i := range object.OwnerReferences {
+					object.OwnerReferences[i].UID = owner
+				}
+				_, err = api.Roles("default").Create(ctx, object, metav1.CreateOptions{})
+			case *rbacv1.RoleBinding:
+				_, err = api.RoleBindings("default").Create(ctx, object, metav1.CreateOptions{})
 			}
 			return err
+		}
+
+		return onClientGo(func(j job) error {
+			for _, object := range objects {
+				if err := create(object, j.app.UID); err != nil && !apierrors.IsAlreadyExists(err) {
+					return err
+				}
+			}
+			return nil
 		})(ctx, config)
 	}
 	return s
@@ -97,13 +110,23 @@ func bindingEdit() harktest.Scenario {
 
 func TestCheck_reportsForbiddenRequests(t *testing.T) {
 	const (
-		patchRule    = `{apiGroups: [""], resources: [secrets], verbs: [patch]}`
-		podRule      = `{apiGroups: [""], resources: [pods], verbs: [get]}`
-		bindingsRule = `{apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], verbs: [create]}`
+		patchRule = `{apiGroups: [""], resources: [secrets], verbs: [patch]}`
+		podRule   = `{apiGroups: [""], resources: [pods], verbs: [get]}`
+		grantRule = `{apiGroups: [rbac.authorization.k8s.io], resources: [roles, rolebindings], verbs: [create]}`
 	)
 
 	named := withRBAC(living(copySize), operatorRBAC(readRule)+clusterRBAC("backup", readRule, writeRule))
 	named.User = "system:serviceaccount:ops:operator"
+
+	role := &rbacv1.Role{Name: "team"}
+	binding := &rbacv1.RoleBinding{Name: "team", RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "team"}}
+	edit := &rbacv1.RoleBinding{Name: "team", RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"}}
+	owned := &rbacv1.Role{Name: "team"}
+	owned.OwnerReferences = []metav1.OwnerReference{
+		{APIVersion: "v1", Kind: "ConfigMap", Name: "app", BlockOwnerDeletion: new(true)},
+	}
+	enforced := withRBAC(granting(owned), operatorRBAC(readRule, grantRule))
+	enforced.EnforceOwnerReferences = true
 
 	grantedLater := withRBAC(living(copySize), operatorRBAC(readRule))
 	grantedLater.Steps = append(grantedLater.Steps, harktest.ChangeStep("grant",
@@ -130,10 +153,20 @@ func TestCheck_reportsForbiddenRequests(t *testing.T) {
 			[]string{"forbidden get configmaps"}, "only after a fault, as in step-1-",
 		},
 		"a binding that grants more": {
-			withRBAC(bindingEdit(), operatorRBAC(readRule, bindingsRule)),
+			withRBAC(granting(edit), operatorRBAC(readRule, grantRule)),
 			[]string{"forbidden bind clusterroles.rbac.authorization.k8s.io"},
 			`resources: [clusterroles], verbs: [bind], resourceNames: ["edit"]}`,
 		},
+		"a binding before its role": {
+			withRBAC(granting(binding, role), operatorRBAC(readRule, grantRule)),
+			[]string{"forbidden bind roles.rbac.authorization.k8s.io"},
+			"or load them in Setup:\n    Role default/team",
+		},
+		"a binding after its role": {withRBAC(granting(role, binding), operatorRBAC(readRule, grantRule)), nil, ""},
+		"owners that are not enforced": {
+			withRBAC(granting(owned), operatorRBAC(readRule, grantRule)), nil, "[configmaps/finalizers], verbs: [update]",
+		},
+		"owners that are enforced": {enforced, []string{"forbidden update configmaps/finalizers"}, ""},
 		"a second account does not fill the gap": {
 			withRBAC(living(creatingKey), operatorRBAC(readRule, strings.Replace(writeRule, ", update", "", 1))+
 				clusterRBAC("backup", strings.Replace(writeRule, "create, ", "", 1))),

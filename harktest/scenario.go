@@ -63,16 +63,20 @@ type Scenario struct {
 	// creates an object needs both patch and create. A controller that writes roles or
 	// bindings must hold what it grants, or have escalate or bind. A streaming list
 	// needs list besides watch, because informers fall back to a list on servers that
-	// cannot stream. There are three limits:
+	// cannot stream. The default roles of Kubernetes, such as view and
+	// system:auth-delegator, need not be loaded. There are two limits:
 	//
-	//   - The server has none of the default roles. Unless you load them, view, edit,
-	//     admin and cluster-admin allow everything, and the others allow nothing.
+	//   - Other operators extend view, edit and admin. So unless you load these roles,
+	//     they allow everything in the API groups that Kubernetes itself does not serve.
 	//   - A role or binding that a step creates, changes or deletes counts for the
 	//     whole run.
-	//   - Admission plugins are not simulated. With
-	//     OwnerReferencesPermissionEnforcement, a controller that sets
-	//     blockOwnerDeletion also needs update on the owner's subresource finalizers.
 	User string
+	// EnforceOwnerReferences says that the controller must run on clusters with the
+	// admission plugin OwnerReferencesPermissionEnforcement, such as OpenShift. There it
+	// needs delete on an existing object to change its owner references, and update on an
+	// owner's subresource finalizers to set blockOwnerDeletion. If it lacks these, Check
+	// raises an alarm if this field is true, and logs a note otherwise.
+	EnforceOwnerReferences bool
 	// Settle is the virtual time from one step to the next, which must be enough
 	// for the controller to finish its work. 0 means 1 minute.
 	Settle time.Duration

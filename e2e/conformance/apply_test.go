@@ -30,8 +30,10 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-func realConfig(t *testing.T) *rest.Config {
-	config, err := clientcmd.BuildConfigFromFlags("", realServer(t).kubeconfig)
+func realConfig(t *testing.T) *rest.Config { return configOf(t, realServer(t)) }
+
+func configOf(t *testing.T, s *server) *rest.Config {
+	config, err := clientcmd.BuildConfigFromFlags("", s.kubeconfig)
 	rig.Must(t, err)
 	config.QPS = -1
 	return config

@@ -16,7 +16,7 @@ import (
 )
 
 var rewrite = flag.Bool("rewrite", false,
-	"write what happens now to testdata/story.txtar instead of comparing")
+	"write what happens now to testdata/story.txtar and to the default roles of harktest, instead of comparing")
 
 // The script has two further commands, which print both streams to stdout,
 // normalized: "kubectl ARGS" and "sh LINE". This test is not in package

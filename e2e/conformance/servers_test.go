@@ -23,12 +23,13 @@ import (
 // always start a new server, because they restart it.
 const kubeconfigVariable = "HARK_CONFORMANCE_KUBECONFIG"
 
-// realServer returns the server with the correct responses.
-func realServer(t *testing.T) *server {
+// realServer returns the server with the correct responses. If it has to start one,
+// that gets the flags.
+func realServer(t *testing.T, flags ...string) *server {
 	t.Helper()
 	path := os.Getenv(kubeconfigVariable)
 	if path == "" {
-		c := cluster.Start(t, cluster.Options{})
+		c := cluster.Start(t, cluster.Options{APIServerArgs: flags})
 		return serverOf(t, c.Config(), c.KubeconfigPath())
 	}
 

@@ -50,7 +50,8 @@ func TestRun_survivesFaults(t *testing.T) {
 		Controller: func(ctx context.Context, config *rest.Config) error {
 			return run(ctx, config, []string{"shop"}, zone, http.NewServeMux(), http.NewServeMux())
 		},
-		User: "system:serviceaccount:site-operator:site-operator",
+		User:                   "system:serviceaccount:site-operator:site-operator",
+		EnforceOwnerReferences: true,
 		Steps: []harktest.Step{
 			harktest.CreateStep(site),
 			harktest.CreateStep(secret),

@@ -20,6 +20,11 @@ type Policy struct {
 	rules        map[role][]rbacv1.PolicyRule
 	clusterRoles []*rbacv1.ClusterRole // for their labels and aggregation rules
 	bindings     []binding
+
+	// extensible holds those of view, edit and admin that stem from AddDefaults. In a
+	// cluster, the operators of other API groups aggregate their rules into these. A test
+	// does not load those, so the roles are taken to allow everything in such groups.
+	extensible []role
 }
 
 // role identifies a Role, or a ClusterRole if the namespace is empty.
@@ -126,7 +131,7 @@ func (p *Policy) Users() []string {
 func (p *Policy) MissingRoles(user string) []string {
 	var missing []string
 	for _, b := range p.bindings {
-		if _, exists := p.rules[b.role]; !exists && b.includes(user) {
+		if !p.has(b.role) && b.includes(user) {
 			missing = append(missing, b.role.String())
 		}
 	}
@@ -134,22 +139,10 @@ func (p *Policy) MissingRoles(user string) []string {
 	return slices.Compact(missing)
 }
 
-var all = []string{"*"}
-
-// everything holds the rules of the ClusterRole cluster-admin.
-var everything = []rbacv1.PolicyRule{
-	{Verbs: all, APIGroups: all, Resources: all},
-	{Verbs: all, NonResourceURLs: all},
-}
-
-// AssumeDefaultRoles adds those of the user-facing ClusterRoles of Kubernetes that
-// are missing. Their rules vary between clusters, so each of them allows everything.
-func (p *Policy) AssumeDefaultRoles() {
-	for _, name := range []string{"cluster-admin", "admin", "edit", "view"} {
-		if _, exists := p.rules[role{name: name}]; !exists {
-			p.Add(&rbacv1.ClusterRole{Name: name, Rules: everything})
-		}
-	}
+// has reports whether a role exists.
+func (p *Policy) has(r role) bool {
+	_, exists := p.rules[r]
+	return exists
 }
 
 // Allows reports whether the bindings give a user a permission.
@@ -161,14 +154,20 @@ func (p *Policy) Allows(user string, wanted Permission) bool {
 // cluster if the namespace is empty.
 func (p *Policy) holds(user, namespace string, wanted []rbacv1.PolicyRule) bool {
 	var held []rbacv1.PolicyRule
+	holdsExtensions := false
 	for _, b := range p.bindings {
 		applies := b.namespace == "" || b.namespace == namespace
 		if applies && b.includes(user) {
 			held = append(held, p.rulesOf(b.role)...)
+			holdsExtensions = holdsExtensions || slices.Contains(p.extensible, b.role)
 		}
 	}
-	isCovered, _ := validation.Covers(held, wanted)
-	return isCovered
+
+	_, lacking := validation.Covers(held, wanted)
+	if holdsExtensions {
+		lacking = slices.DeleteFunc(lacking, concernsOnlyExtensions)
+	}
+	return len(lacking) == 0
 }
 
 // rulesOf returns the rules of a role, with those that are aggregated into it.
@@ -204,34 +203,4 @@ func (p *Policy) partsOf(r role) (parts []role) {
 		}
 	}
 	return parts
-}
-
-// NeededToGrant returns the permission, bind or escalate, that a user needs to write
-// a binding or a role, because it grants more than the user holds. isNeeded is false
-// if the user holds all of that, or if object is of another kind.
-func (p *Policy) NeededToGrant(user string, object runtime.Object) (_ Permission, isNeeded bool) {
-	if r, rules, ok := roleOf(object); ok {
-		escalate := Permission{
-			Verb: "escalate", Group: rbacv1.GroupName, Resource: r.resource(),
-			Namespace: r.namespace, Name: r.name,
-		}
-		return escalate, !p.holds(user, r.namespace, rules)
-	}
-
-	b, ok := bindingOf(object)
-	if !ok {
-		return Permission{}, false
-	}
-	bind := Permission{
-		Verb: "bind", Group: rbacv1.GroupName, Resource: b.role.resource(),
-		Namespace: b.namespace, Name: b.role.name,
-	}
-	return bind, !p.holds(user, b.namespace, p.rulesOf(b.role))
-}
-
-func (r role) resource() string {
-	if r.namespace == "" {
-		return "clusterroles"
-	}
-	return "roles"
 }

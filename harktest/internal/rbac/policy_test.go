@@ -79,7 +79,7 @@ func newPolicy(t *testing.T) *Policy {
 
 func TestPolicy_allowsWhatTheServerWould(t *testing.T) {
 	p := newPolicy(t)
-	p.AssumeDefaultRoles()
+	p.AddDefaults()
 	const ops = "/api/v1/namespaces/ops"
 	for request, want := range map[string]bool{
 		"GET " + ops + "/secrets/tls":                                 true,
@@ -96,6 +96,9 @@ func TestPolicy_allowsWhatTheServerWould(t *testing.T) {
 		"PUT /apis/apps/v1/namespaces/shop/deployments/a/scale":       true,
 		"PUT /apis/apps/v1/namespaces/shop/deployments/a":             false,
 		"GET /api/v1/namespaces/blog/pods?watch=1":                    true,
+		"POST /api/v1/namespaces/blog/resourcequotas":                 false,
+		"POST /apis/example.com/v1/namespaces/blog/sites":             true,
+		"POST /apis/example.com/v1/namespaces/shop/sites":             false,
 		"GET /api/v1/pods?watch=1":                                    false,
 		"GET " + ops + "/services?watch=1":                            true,
 		"GET " + ops + "/services?watch=1&sendInitialEvents=true":     false,
@@ -127,7 +130,7 @@ func TestPolicy_namesMissingRoles(t *testing.T) {
 
 func TestPolicy_letsAUserGrantOnlyWhatItHolds(t *testing.T) {
 	p := newPolicy(t)
-	p.AssumeDefaultRoles()
+	p.AddDefaults()
 	const getPods = `rules: [{apiGroups: [""], resources: [pods], verbs: [get]}]`
 	for manifest, want := range map[string]string{
 		"kind: Role\nmetadata: {namespace: ops}\n" + getPods:                                       "",
@@ -138,7 +141,7 @@ func TestPolicy_letsAUserGrantOnlyWhatItHolds(t *testing.T) {
 		"kind: ClusterRoleBinding\nroleRef: {kind: ClusterRole, name: scale}":                      "",
 	} {
 		got := ""
-		if needed, isNeeded := p.NeededToGrant(operator, decode(t, manifest)); isNeeded {
+		if needed, isNeeded := p.NeededToGrant(operator, nil, decode(t, manifest)); isNeeded {
 			got = needed.Verb + " " + needed.Resource
 		}
 		if got != want {
