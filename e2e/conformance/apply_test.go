@@ -114,9 +114,9 @@ func TestWrites_meetTheirPreconditionsOnARealServer(t *testing.T) {
 		apply("child", "1")
 		note(patch(`{"data":{"b":"1"}}`))
 		apply("child", "2")
-		note(children.Delete(ctx, "child", metav1.DeleteOptions{}))
-		apply("child", "3")
 		note(patch(`{"metadata":{"ownerReferences":null}}`))
+		apply("child", "3")
+		note(children.Delete(ctx, "child", metav1.DeleteOptions{}))
 		apply("child", "4")
 
 		quota.Status.Used = corev1.ResourceList{corev1.ResourcePods: {}}
@@ -141,5 +141,5 @@ func TestWrites_meetTheirPreconditionsOnARealServer(t *testing.T) {
 	}))
 
 	rig.WantEqual(t, strings.Join(<-done, " "),
-		"<nil> refused <nil> <nil> <nil> <nil> <nil> <nil> refused <nil> <nil> Conflict")
+		"<nil> refused <nil> <nil> <nil> <nil> refused <nil> Conflict <nil> <nil> Conflict")
 }

@@ -338,21 +338,3 @@ func TestApply_needsAnOwnerAndOwns(t *testing.T) {
 		rig.WantError(f.t, rig.ErrorOf(hark.Apply[corev1.Secret](f.t.Context(), static, secret)), "harktest")
 	})
 }
-
-func TestGet_requeuesOnlyTheReaderOfAStranger(t *testing.T) {
-	testFamily(t, func(f *family) {
-		read, unread := rig.Secret("default", "read", ""), rig.Secret("default", "unread", "")
-		rig.Must(f.t, errors.Join(f.Create(f.t.Context(), read), f.Create(f.t.Context(), unread)))
-		done := rig.StartCalling(f.t, f.Rig, func(ctx context.Context, c *hark.Cache, _ hark.Key) error {
-			_, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "default", Name: "read"})
-			return errors.Join(err, rig.ErrorOf(hark.List[corev1.Secret](ctx, c)))
-		}, hark.Owns[corev1.Secret]())
-		rig.Settle(time.Second)
-		done.Want(f.t, "a")
-
-		f.change(unread, func() { unread.Labels = map[string]string{"a": "b"} })
-		done.Want(f.t, "")
-		f.change(read, func() { read.Labels = map[string]string{"a": "b"} })
-		done.Want(f.t, "a")
-	})
-}

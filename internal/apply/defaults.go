@@ -67,15 +67,3 @@ func addDefaults(fields map[string]any, byName map[string]defaulter) {
 		})
 	}
 }
-
-// visitMaps calls visit for a field that is a map, or for each map in a list.
-func visitMaps(field any, visit func(map[string]any)) {
-	switch field := field.(type) {
-	case map[string]any:
-		visit(field)
-	case []any:
-		for _, item := range field {
-			visitMaps(item, visit)
-		}
-	}
-}

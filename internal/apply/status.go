@@ -107,7 +107,7 @@ func (c *Client) UpdateStatus(ctx context.Context, s *Status, manager string) (*
 		return nil, err
 	}
 
-	request := forObject(c.rest.Put(), s.kind, s.Key).SubResource("status")
+	request := endpoint{kind: s.kind, key: s.Key}.locate(c.rest.Put()).SubResource("status")
 	request.SetHeader("Content-Type", wire.ContentTypeJSON)
 	updated, err := send(ctx, request.Param("fieldManager", manager).Body(body))
 	if apierrors.IsNotFound(err) {

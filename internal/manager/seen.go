@@ -1,0 +1,150 @@
+package manager
+
+import (
+	"slices"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/apply"
+	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/factory"
+	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/watch"
+)
+
+// seenChildren remembers what one reconcile has seen of the kinds of its children,
+// because it may compute their configurations from that: see apply.Basis. It is safe for
+// concurrent use. Outside of a reconcile it is nil, and then notes nothing.
+type seenChildren struct {
+	mu      sync.Mutex
+	objects map[seenKey]seenChild
+	lists   map[*watchedKind][]*reads.Query
+}
+
+type seenKey struct {
+	kind *watchedKind
+	key  watch.Key
+}
+
+type seenChild struct {
+	// object is the state that the reconcile has last applied, or else has first read. It
+	// is nil for "not found".
+	object *wire.Object
+
+	isOnlyListed bool
+}
+
+// noteGet must be called with the result of each read by name.
+func (s *seenChildren) noteGet(watched *watchedKind, key watch.Key, found *wire.Object, err error) {
+	isAnswer := err == nil || apierrors.IsNotFound(err)
+	if s == nil || !isAnswer || len(watched.forms) == 0 {
+		return
+	}
+
+	at := seenKey{watched, key}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if first, ok := s.objects[at]; ok {
+		found = first.object
+	}
+	s.set(at, seenChild{object: found})
+}
+
+// noteList must be called with the result of each list.
+func (s *seenChildren) noteList(q *Query, found []*wire.Object) {
+	if s == nil || len(q.kind.forms) == 0 {
+		return
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lists == nil {
+		s.lists = map[*watchedKind][]*reads.Query{}
+	}
+	s.lists[q.kind] = append(s.lists[q.kind], new(q.terms))
+	for _, object := range found {
+		at := seenKey{q.kind, object.Key()}
+		if _, ok := s.objects[at]; !ok {
+			s.set(at, seenChild{object: object, isOnlyListed: true})
+		}
+	}
+}
+
+// noteApplied replaces what the reconcile has read of a child by the result of its write.
+func (s *seenChildren) noteApplied(watched *watchedKind, applied *wire.Object) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, form := range watched.forms {
+		at := seenKey{form, applied.Key()}
+		if _, ok := s.objects[at]; ok || form == watched {
+			s.set(at, seenChild{object: applied})
+		}
+	}
+}
+
+func (s *seenChildren) set(at seenKey, child seenChild) {
+	if s.objects == nil {
+		s.objects = map[seenKey]seenChild{}
+	}
+	s.objects[at] = child
+}
+
+// basisOf returns what the reconcile has seen of a child. cached is its state in the
+// cache, or nil.
+func (s *seenChildren) basisOf(watched *watchedKind, config *apply.Config, cached *wire.Object) apply.Basis {
+	basis := apply.Basis{SelectedLabels: watched.selectedLabels()}
+	isListed, isGot := false, false
+
+	s.mu.Lock()
+	for _, form := range watched.forms {
+		isListed = isListed || len(s.lists[form]) > 0
+		if child, ok := s.objects[seenKey{form, config.Key}]; ok {
+			basis.Reads = append(basis.Reads, apply.Read{Child: child.object, GoType: form.goType})
+			isGot = isGot || !child.isOnlyListed
+		}
+	}
+	lists := s.lists[watched]
+	s.mu.Unlock()
+
+	basis.IsOnlyListed = isListed && !isGot
+	if len(basis.Reads) == 0 && len(lists) > 0 && wouldList(watched, lists, config, cached) {
+		basis.Reads = []apply.Read{{GoType: watched.goType}}
+	}
+	return basis
+}
+
+// wouldList reports whether a child belongs into the result of one of some lists, so
+// that its absence there says "not found".
+func wouldList(watched *watchedKind, lists []*reads.Query, config *apply.Config, cached *wire.Object) bool {
+	if cached != nil {
+		return slices.ContainsFunc(lists, func(q *reads.Query) bool {
+			matches, _ := q.Matches(cached) // the list has reported the error of an index
+			return matches
+		})
+	}
+
+	// Only the configuration says what the child looks like. An index needs more, so it
+	// counts as matching.
+	metadata := map[string]any{"metadata": config.Fields()["metadata"]}
+	child, err := codec.Encode(&unstructured.Unstructured{Object: metadata})
+	return err == nil &&
+		slices.ContainsFunc(watched.informers, func(i *factory.Shared) bool { return isSelected(child, i) }) &&
+		slices.ContainsFunc(lists, func(q *reads.Query) bool { return q.MatchesMetadata(child) })
+}
+
+// selectedLabels returns the names in the label selectors of all forms of the kind.
+func (k *watchedKind) selectedLabels() (names []string) {
+	for _, form := range k.forms {
+		for _, w := range form.watches {
+			requirements, _ := labels.ParseToRequirements(w.LabelSelector) // its informer has checked it
+			for _, r := range requirements {
+				names = append(names, r.Key())
+			}
+		}
+	}
+	return names
+}
