@@ -145,8 +145,8 @@ vuln: ## known vulnerabilities in the dependencies
 	$(GOVULNCHECK) work
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
-bench: ## Hark beside its peers; writes docs/reference/benchmarks.md; ROUNDS=3, ROWS=REGEXP for some groups
-	$(GO) run ./e2e/bench -rounds $(ROUNDS) -rows '$(ROWS)' -doc docs/reference/benchmarks.md -timelines e2e/bench/chart/timelines
+bench: ## Hark beside its peers; writes e2e/bench/results.md and the tables of the docs; ROUNDS=3, ROWS=REGEXP for some groups
+	$(GO) run ./e2e/bench -rounds $(ROUNDS) -rows '$(ROWS)' -doc e2e/bench/results.md -timelines e2e/bench/chart/timelines
 	$(GO) run ./e2e/bench readme .
 	$(GO) run ./e2e/bench/chart
 

@@ -1,6 +1,6 @@
-// Package readme generates the tables in the project's READMEs and in the page on
-// performance from the results in docs/reference/benchmarks.md, so that they show
-// no figure that was not measured.
+// Package readme generates the tables in the project's READMEs and in its manual from
+// the results in e2e/bench/results.md, so that they show no figure that was not
+// measured.
 package readme
 
 import (
@@ -18,7 +18,8 @@ import (
 // templates holds the tables of each document, with an empty line between them.
 // A row of the benchmark has two figures: that of the peer, such as client-go,
 // and that of Hark. In a template, ${ROW.peer} and ${ROW.hark} stand for one
-// figure of the row named ROW, and ${ROW} stands for both.
+// figure of the row named ROW, and ${ROW} stands for both. ${machine} stands for
+// the line that describes the machine and the number of rounds.
 //
 // The text of the templates states amounts, such as the number of pods. These
 // must be kept equal to what the benchmark uses at the scale rows.Full.
@@ -26,20 +27,30 @@ import (
 //go:embed *.tmpl
 var templates embed.FS
 
+// resultsFile is the path of the published results in the repository.
+const resultsFile = "e2e/bench/results.md"
+
+// machine is the name of the one reference in a template that is not to a row.
+const machine = "machine"
+
 // documents has the name of each document's template, by the document's path.
 var documents = map[string]string{
 	"README.md":                     "readme.tmpl",
 	"README.zh.md":                  "readme.zh.tmpl",
 	"docs/reference/performance.md": "habits.tmpl",
+	"docs/reference/benchmarks.md":  "benchmarks.tmpl",
 }
 
-// expand puts the figures into a template. It shows a dash for a row that is not
-// published yet.
-func expand(template string, figures report.Figures) string {
+// expand puts the published results into a template. It shows a dash for a row that
+// is not published yet.
+func expand(template, results string) string {
+	figures := report.ParseFigures(results)
 	return os.Expand(template, func(reference string) string {
 		name, side, _ := strings.Cut(reference, ".")
 		row, isPublished := figures[name]
 		switch {
+		case name == machine:
+			return report.ParseMachine(results)
 		case !isPublished:
 			return "–"
 		case side == "peer":
@@ -54,11 +65,10 @@ func expand(template string, figures report.Figures) string {
 // Files returns the documents with up-to-date tables, by their paths in the
 // repository at root. It writes nothing.
 func Files(root string) (map[string][]byte, error) {
-	results, err := os.ReadFile(filepath.Join(root, "docs", "reference", "benchmarks.md"))
+	results, err := os.ReadFile(filepath.Join(root, resultsFile))
 	if err != nil {
 		return nil, err
 	}
-	figures := report.ParseFigures(string(results))
 
 	files := map[string][]byte{}
 	for name, templateName := range documents {
@@ -71,7 +81,8 @@ func Files(root string) (map[string][]byte, error) {
 			return nil, err
 		}
 
-		files[name], err = replaceTables(document, strings.Split(expand(string(template), figures), "\n\n"))
+		tables := strings.Split(expand(string(template), string(results)), "\n\n")
+		files[name], err = replaceTables(document, tables)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}

@@ -21,8 +21,8 @@ func TestFiles_areThoseOfThePublishedRows(t *testing.T) {
 
 	for name, want := range files {
 		if got, err := os.ReadFile(filepath.Join(root, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s does not show the rows of docs/reference/benchmarks.md (%v): "+
-				"run `go run ./e2e/bench readme .`", name, err)
+			t.Errorf("%s does not show the rows of %s (%v): "+
+				"run `go run ./e2e/bench readme .`", name, resultsFile, err)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestTemplates_nameRowsOfTheBenchmark(t *testing.T) {
 
 		os.Expand(string(template), func(reference string) string {
 			name := strings.TrimSuffix(strings.TrimSuffix(reference, ".peer"), ".hark")
-			if titles[name] == "" {
+			if titles[name] == "" && name != machine {
 				t.Errorf("%s: the benchmark lacks %s", file, name)
 			}
 			return ""
@@ -47,7 +47,7 @@ func TestTemplates_nameRowsOfTheBenchmark(t *testing.T) {
 }
 
 func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
-	perf, err := os.ReadFile(filepath.Join(root, "docs", "reference", "benchmarks.md"))
+	perf, err := os.ReadFile(filepath.Join(root, resultsFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestPublishedRows_haveTheTitlesOfTheBenchmark(t *testing.T) {
 	titles := rows.Titles()
 	for name := range report.ParseFigures(table) {
 		if !strings.Contains(table, "| "+name+" | "+titles[name]+" |") {
-			t.Errorf("docs/reference/benchmarks.md: the row %s does not have the title %q", name, titles[name])
+			t.Errorf("%s: the row %s does not have the title %q", resultsFile, name, titles[name])
 		}
 	}
 }

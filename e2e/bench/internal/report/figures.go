@@ -31,3 +31,11 @@ func ParseFigures(document string) Figures {
 	}
 	return figures
 }
+
+// ParseMachine returns the first line after the marker Begin of a document, which
+// describes the machine and the number of rounds.
+func ParseMachine(document string) string {
+	_, generated, _ := strings.Cut(document, Begin)
+	line, _, _ := strings.Cut(strings.TrimSpace(generated), "\n")
+	return strings.TrimSpace(line)
+}

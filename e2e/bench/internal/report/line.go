@@ -113,7 +113,7 @@ func (l Line) String() string {
 }
 
 // tolerance is the factor up to which two figures count as about the same.
-// docs/reference/benchmarks.md states it as 10 %, so change both together.
+// e2e/bench/results.md states it as 10 %, so change both together.
 const tolerance = 1.1
 
 // inWords returns the text of the table's column "result". It says which side

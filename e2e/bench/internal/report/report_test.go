@@ -203,9 +203,17 @@ func TestTable_groupsTheRowsBySection(t *testing.T) {
 	c := Line{Name: "c", Section: "One"}
 
 	want := "### One\n\n" + tableHead +
-		"| a | w | 2.00s | 1.00s | 0.500 | the peer needs 2.0 times as much | 20 % | 7 % |\n" +
+		"| a | w | 2.00s | 1.00s | 0.500 | the peer needs 2.0 times as much<br>spread: 20 % and 7 % |\n" +
 		c.tableRow() + "\n\n### Two\n\n" + tableHead + b.tableRow() + "\n"
 	if got := Table([]Line{a, b, c}); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+func TestTable_hasNoEmptyCellAfterASingleRound(t *testing.T) {
+	spread := Spread([]float64{1})
+	l := Line{Name: "a", Work: "w", Peer: 1, Hark: 1, Unit: Count, Ratio: 1, PeerSpread: spread, HarkSpread: spread}
+	if got, want := l.tableRow(), "| a | w | 1 | 1 | 1.00 | about the same |"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-const tableHead = "| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | " +
-	"result | spread of the peer | of Hark |\n" +
-	"|---|---|---|---|---|---|---|---|\n"
+const tableHead = "| row | what is measured, and *peer vs. Hark* | peer | Hark | Hark ÷ peer | result |\n" +
+	"|---|---|---|---|---|---|\n"
 
 // Table returns lines in Markdown, with a heading and a table for each section.
 // The sections are in the order of their first lines.
@@ -34,10 +33,15 @@ func Table(lines []Line) string {
 // tableRow formats a line with the columns of tableHead. ParseFigures reads the
 // first four of them back, and MergeRows finds a row by the first.
 func (l Line) tableRow() string {
-	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %s |",
-		l.Name, l.Work,
-		Format(l.Peer, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times),
-		l.inWords(), percent(l.PeerSpread), percent(l.HarkSpread))
+	// The spread has no column, because a single round has none, and a table may mix
+	// the rows of several runs.
+	result := l.inWords()
+	if !math.IsNaN(l.PeerSpread) || !math.IsNaN(l.HarkSpread) {
+		result += fmt.Sprintf("<br>spread: %s and %s", percent(l.PeerSpread), percent(l.HarkSpread))
+	}
+
+	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", l.Name, l.Work,
+		Format(l.Peer, l.Unit), Format(l.Hark, l.Unit), Format(l.Ratio, Times), result)
 }
 
 // MergeRows updates some rows of earlier results, and keeps the others. text is

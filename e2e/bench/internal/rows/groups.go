@@ -10,7 +10,7 @@ import (
 // This file is the catalog of the benchmark. The groups that it lists are in the
 // other files, by subject. Each function whose name ends in Group returns one Group:
 // a job, the server that it runs against, and the rows that are computed from its
-// results. The names and titles of the rows appear in docs/reference/benchmarks.md,
+// results. The names and titles of the rows appear in e2e/bench/results.md,
 // and the templates of package readme refer to the names.
 
 // The sides, that is, the programs that the rows compare. The name of a side
