@@ -6,18 +6,31 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/chromedp"
 )
 
 // These tests check that the page never passes old data for current, and says
 // in the reader's language why it has none.
 
-// hide makes the page behave as if the reader had left its tab, or come back.
+// hide minimizes the page's window, or restores it. The browser then treats the page
+// like a tab that the reader has left, or has come back to.
 func (p *page) hide(hidden bool) {
 	p.Helper()
-	const setHidden = "Object.defineProperty(document, 'hidden', { value: %v, configurable: true })" +
-		".dispatchEvent(new Event('visibilitychange'))"
-	eval[bool](p, fmt.Sprintf(setHidden, hidden))
+	window, err := chromedp.Call(p.ctx, browser.GetWindowForTarget, browser.GetWindowForTargetParams{})
+	if err != nil {
+		p.Fatal(err)
+	}
+
+	bounds := &browser.Bounds{WindowState: browser.WindowStateNormal}
+	if hidden {
+		bounds.WindowState = browser.WindowStateMinimized
+	}
+	change := browser.SetWindowBoundsParams{WindowID: window.WindowID, Bounds: bounds}
+	if _, err := chromedp.Call(p.ctx, browser.SetWindowBounds, change); err != nil {
+		p.Fatal(err)
+	}
+	p.until(fmt.Sprint("document.hidden === ", hidden))
 }
 
 func TestConnection_showsTheAgeOfDataAfterAPause(t *testing.T) {
@@ -73,6 +86,10 @@ func TestErrors_areExplainedInBothLanguages(t *testing.T) {
 		"a proxy's error": {
 			func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) },
 			"HTTP status 502", "HTTP 状态码 502", "502",
+		},
+		"a refusal": {
+			func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusBadRequest, "no such state") },
+			"refused the request: no such state", "程序拒绝了请求（HTTP 状态码 400）。", "400",
 		},
 		"a login page": {
 			func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>") },

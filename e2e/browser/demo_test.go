@@ -13,14 +13,21 @@ import (
 // dashboard.
 func demo(t *testing.T) (*os.Process, string) {
 	t.Helper()
-	cmd := exec.Command(tool(t), "demo", "--dash-actions", "--for", "20m")
+	return startTool(t, "demo", "--dash-actions", "--for", "20m")
+}
 
-	// The demo is killed, so it cannot remove its own kubeconfig.
+// startTool is like demo for any command that prints a dashboard with a token.
+func startTool(t *testing.T, args ...string) (*os.Process, string) {
+	t.Helper()
+	cmd := exec.Command(tool(t), args...)
+
+	// The tool is killed, so it cannot remove its own kubeconfig.
 	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	cmd.Stderr = cmd.Stdout
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -34,14 +41,14 @@ func demo(t *testing.T) (*os.Process, string) {
 	for lines.Scan() {
 		if url := address.FindString(lines.Text()); url != "" {
 			go func() {
-				for lines.Scan() { // reads on, so that the demo does not block
+				for lines.Scan() { // reads on, so that the tool does not block
 				}
 			}()
 			return cmd.Process, url
 		}
 	}
 
-	t.Fatal("the demo prints no address of its dashboard")
+	t.Fatal("the tool prints no address of its dashboard")
 	return nil, ""
 }
 

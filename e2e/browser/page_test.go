@@ -308,7 +308,9 @@ func TestKeysView_keepsRowsInPlaceWhileUsed(t *testing.T) {
 	p.until(names + " !== ''")
 	before := eval[string](p, names)
 
-	eval[bool](p, "document.querySelectorAll('.keys .name a')[5].focus(), true")
+	resume := p.stopClock()
+	p.press("j")
+	p.says(".keys thead", "paused")
 	srv.change(func() {
 		slices.Reverse(srv.scene.keys)
 		srv.scene.keys = slices.DeleteFunc(srv.scene.keys, func(k object) bool {
@@ -320,8 +322,10 @@ func TestKeysView_keepsRowsInPlaceWhileUsed(t *testing.T) {
 		t.Errorf("rows moved while one had the focus:\n%s\n%s", before, after)
 	}
 
-	eval[bool](p, "document.activeElement.blur(), true")
+	p.press("j")
+	resume()
 	p.until(names + fmt.Sprintf(" !== %q", before))
+	p.until("document.activeElement.matches('.keys .name a')")
 	if text := p.text(".keys"); strings.Contains(text, "Left this list") {
 		t.Error("a key that has left the list is still there")
 	}

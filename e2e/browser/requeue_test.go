@@ -15,6 +15,9 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
@@ -162,7 +165,7 @@ func TestRequeue_takesNoSelectedKeyThatIsNotShown(t *testing.T) {
 func TestKeysView_undoesSelectAll(t *testing.T) {
 	p := open(t, serve(t, trouble()).URL+"#/keys", desktop)
 	p.click("[data-pick='*']")
-	p.says(".filters", "Requeue 50…")
+	p.says(".filters", "Requeue 47…") // the controller of three keys has not started
 	p.click("[data-pick='*']")
 	p.until("!document.querySelector('[data-pick]:checked, [data-do^=requeue]')")
 }
@@ -207,4 +210,45 @@ func TestOverview_namesWhoHasCreatedAnObject(t *testing.T) {
 	p := f.open(t, "")
 	f.create(t, "new")
 	p.says(".runs", "ConfigMap new created by harktest")
+}
+
+func TestRequeue_explainsARefusalInTheReadersLanguage(t *testing.T) {
+	srv := serve(t, trouble())
+	srv.refusal = "the controller has not started"
+	p := open(t, srv.URL+"#token="+token, view{1440, 900, "zh", "light"})
+	p.visit("#/keys/rollout/shop/checkout-parked")
+	p.click("[data-do=requeueOne]")
+	p.click("dialog button[value=yes]")
+	p.says(".toast", "0 个 key 已重新入队。1 个未入队：控制器现在无法运行")
+}
+
+// A reconcile that changes its object and then gives up is run again after a pause,
+// because the change might have been another writer's.
+func TestKeyView_callsNoKeyParkedThatHasANextRun(t *testing.T) {
+	server := harktest.StartWith(t, harktest.Options{})
+	rig.Must(t, server.Create(t.Context(), &corev1.ConfigMap{Namespace: "default", Name: "web"}))
+	client := rig.Connect(t, server.Config())
+	configMaps := kubernetes.NewForConfigOrDie(client.Config()).CoreV1().ConfigMaps("default")
+
+	board := dash.New(dash.Options{})
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}, Logger: rig.Quiet})
+	o := hark.Options[corev1.ConfigMap]{
+		Name: "sites",
+		Reconcile: func(ctx context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			patch := fmt.Appendf(nil, `{"data":{"tried":"%d"}}`, time.Now().UnixNano())
+			if _, err := configMaps.Patch(ctx, k.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
+				return hark.Result{}, err
+			}
+			return hark.Result{}, hark.Permanent(errors.New("the site is invalid"))
+		},
+	}
+	rig.Start(t, hark.New(manager, o))
+	web := httptest.NewServer(board)
+	t.Cleanup(web.Close)
+
+	p := open(t, web.URL+"/#/keys/sites/default/web", desktop)
+	p.says(".steps", "Next run in")
+	if text := p.text("main"); strings.Contains(text, "Parked") || strings.Contains(text, "not retried") {
+		t.Errorf("the key has a next run, but:\n%s", text)
+	}
 }

@@ -38,6 +38,7 @@ type server struct {
 	silent   bool     // events stop
 	streams  int      // open event streams
 	requeued []string // ids
+	refusal  string   // why no key is requeued, unless it is ""
 
 	listFault http.HandlerFunc // answers in place of list, unless it is nil
 }
@@ -96,12 +97,12 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	defer s.change(func() { s.streams-- })
 
 	for {
+		state := object{"schema": "hark.dash/v1", "time": at(0)}
 		s.mu.Lock()
 		silent := s.silent
+		maps.Copy(state, s.scene.state)
 		s.mu.Unlock()
 		if !silent {
-			state := object{"schema": "hark.dash/v1", "time": at(0)}
-			maps.Copy(state, s.scene.state)
 			text, _ := json.Marshal(state)
 			fmt.Fprintf(w, "event: state\ndata: %s\n\n", text)
 		}
@@ -209,6 +210,10 @@ func (s *server) requeue(w http.ResponseWriter, r *http.Request) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.refusal != "" {
+		answer(w, object{"requeued": 0, "left": []object{{"key": body.Keys[0], "why": s.refusal}}})
+		return
+	}
 	s.requeued = append(s.requeued, body.Keys...)
 	answer(w, object{"requeued": len(body.Keys)})
 }

@@ -209,13 +209,12 @@ func (r *recorder) addHistory(k *keyEntry, details *dashapi.KeyDetails) {
 	history := r.copyHistory(k.name)
 	details.Dropped = r.droppedDocument(k, history)
 	for i, run := range slices.Backward(history.runs) {
-		if i == 0 && history.gap > 0 {
-			// The forgotten runs lie between the oldest one and the rest.
-			details.Runs = append(details.Runs, dashapi.Run{Gap: history.gap})
-		}
 		shown := r.runDocument(run)
 		shown.Key = "" // the page names the key already
 		details.Runs = append(details.Runs, shown)
+		if gap := history.gapBefore(i); gap > 0 {
+			details.Runs = append(details.Runs, dashapi.Run{Gap: gap})
+		}
 	}
 
 	// The steps follow a change from the watch to its run. The items of a plain

@@ -14,7 +14,7 @@ import (
 //
 // A search visits the entries of all keys, but displays only one page of them.
 // So the embedded dashapi.Key lacks the fields that are costly to compute: ID,
-// Terminating and Cause. recorder.keyDocument adds them to the displayed rows.
+// Absent, Terminating and Cause. recorder.keyDocument adds them to the displayed rows.
 type keyEntry struct {
 	name watch.Key
 	dashapi.Key
@@ -36,7 +36,7 @@ type keyEntry struct {
 }
 
 // The values of dashapi.Key.State. Most are explained at telemetry.State. The
-// last two are the dashboard's own, for keys that the controller does not list.
+// last two are the dashboard's own.
 const (
 	running      = string(telemetry.Running)
 	queued       = string(telemetry.Queued)
@@ -48,8 +48,9 @@ const (
 	elsewhere    = string(telemetry.Elsewhere)
 	unreconciled = string(telemetry.Unreconciled)
 	outdated     = string(telemetry.Outdated)
+	abandoned    = string(telemetry.Abandoned)
 	done         = "done"      // no run is due
-	abandoned    = "abandoned" // the last run failed, and the object is gone
+	notReady     = "not-ready" // the last run has asked for a retry, which is not due yet
 )
 
 // These are not states, but a request can filter keys by them as if they were.
@@ -73,7 +74,7 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 		State:        string(k.State),
 		Since:        k.Since,
 		Tries:        k.Tries,
-		Error:        truncate(k.Error),
+		Error:        shortenError(k.Error),
 		Next:         k.Next,
 		Holder:       k.Holder,
 		Failing:      k.Failing,
@@ -82,14 +83,20 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 		Limited:      k.Limited,
 	}
 
-	switch k.State {
-	case telemetry.Retrying, telemetry.Parked:
-		e.Failing = true
-	case telemetry.Waiting:
+	switch {
+	case k.State == telemetry.Waiting:
 		// Waiting for a cache is no failure, although Error says what the key waits
 		// for. Next is only the latest time of the next run, so it is not shown.
 		e.Failing = false
 		e.Next = time.Time{}
+	case k.NotReady:
+		// The error only says that the run has asked for a retry.
+		e.Error = ""
+		if k.State == telemetry.Retrying {
+			e.State = notReady
+		}
+	case k.State == telemetry.Retrying, k.State == telemetry.Parked, k.State == telemetry.Abandoned:
+		e.Failing = true
 	}
 
 	// The class and the lane determine a key's place in the queue, so they
@@ -130,8 +137,8 @@ func (k *keyEntry) addRuns(runs runSummary) {
 
 // isRetried reports whether a key has failed since its last success, and is
 // going to be tried again. A parked key has failed too, but is not retried
-// until its object changes.
-func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked }
+// until its object changes, and an abandoned one is not retried at all.
+func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked && k.State != abandoned }
 
 // idleEntry returns the entry of an object that is not in s.keys, which means
 // that the controller has no work for it.
@@ -166,10 +173,11 @@ func (s *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
 }
 
 // keyDocument returns the document of a key that is to be displayed. It adds
-// ID, Terminating and Cause to the entry.
+// ID, Absent, Terminating and Cause to the entry.
 func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 	k.ID = r.keyID(k.name)
 	object, exists := r.controller.Object(k.name)
+	k.Absent = !exists
 	k.Terminating = exists && object.Deleting()
 
 	// Show the cause of the next run or, if none is due, that of the last one.
@@ -191,7 +199,7 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 }
 
 // countKey adds a key to the count of its state, and to Failing, Stuck and
-// MissingObject if they apply. Abandoned keys have no count of their own.
+// MissingObject if they apply.
 func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 	if k.isRetried() {
 		c.Failing++
@@ -216,6 +224,10 @@ func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 		c.Retrying++
 	case parked:
 		c.Parked++
+	case abandoned:
+		c.Abandoned++
+	case notReady:
+		c.NotReady++
 	case scheduled:
 		c.Scheduled++
 	case waiting:

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
@@ -17,7 +18,7 @@ import (
 // This file groups failing keys by their errors, so that the overview shows a
 // single line if a thousand keys fail for the same reason.
 
-// maxFailureLines limits how many problems are listed for each of the three
+// maxFailureLines limits how many problems are listed for each of the
 // results of failureCode.
 const maxFailureLines = 5
 
@@ -113,12 +114,19 @@ func groupFailingKeys(controllers []*recorder) (list []dashapi.Attention) {
 	return list
 }
 
-// keysWithFailure returns the keys in the failureGroup with the given id.
+// keysWithFailure returns the keys in the failureGroup with the given id. If id is the
+// code of a problem or a notice instead, it returns all keys to which that applies.
 func keysWithFailure(controllers []*recorder, id string) sets.Set[controllerKey] {
 	found := sets.Set[controllerKey]{}
+	for _, r := range controllers {
+		for _, name := range r.keysThatRepeat(id, time.Now()) {
+			found.Insert(controllerKey{r, name})
+		}
+	}
+
 	for code, failures := range failuresByCode(controllers, (*recorder).fullSnapshot) {
 		for _, group := range groupByCause(code, failures) {
-			if group.id != id {
+			if group.id != id && code != id {
 				continue
 			}
 			for _, part := range group.parts {
@@ -151,13 +159,13 @@ func failuresByCode(
 }
 
 // failureCode returns the dashapi.Attention.Code for a failing key: "panic",
-// "parked" (it is not retried until its object changes) or "retrying".
+// "parked" (it is not retried until its object changes), "abandoned" or "retrying".
 func failureCode(k *keyEntry) string {
 	switch {
 	case strings.HasPrefix(k.Error, panicPrefix):
 		return "panic"
-	case k.State == parked:
-		return parked
+	case k.State == parked, k.State == abandoned:
+		return k.State
 	}
 	return retrying
 }

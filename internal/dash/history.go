@@ -2,12 +2,14 @@ package dash
 
 import (
 	"container/list"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/gocampus/hark/internal/display/ansi"
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/display/shorten"
@@ -27,11 +29,9 @@ const (
 // recorder, whose mutex guards it.
 type keyHistory struct {
 	// runs holds at most maxRuns runs, the oldest first. It is empty if the
-	// history was created for something else, such as a dropped event.
+	// history was created for something else, such as a dropped event. There may be
+	// gaps between them: see add.
 	runs []*finishedRun
-	// gap is the number of forgotten runs between runs[0] and runs[1]. It is
-	// positive only while add holds on to the first of a series of failures.
-	gap int
 	// recent counts the runs of the last minute, including forgotten ones.
 	recent recentCount
 	// manual is set when a user requeues the key on the dashboard, and cleared
@@ -72,10 +72,18 @@ type keyHistory struct {
 type finishedRun struct {
 	dashapi.Run
 	key    watch.Key
-	failed bool           // the reconcile returned an error, even if only ErrAgain
+	failed bool           // the reconcile returned an error other than ErrAgain
 	next   time.Duration  // the delay until the next run, if one was scheduled
 	loop   workqueue.Loop // the series of runs that the key has triggered itself
 	causes []*runCause
+
+	// number counts the runs of the history from 0. If the run has failed, firstFailure
+	// is the number of the first run in its series of failures. keyHistory.add sets both.
+	number, firstFailure int
+
+	// followsEdit is set if a cause is more than the update of a status, and
+	// followsOwnEdit if such a cause concerns the key's own object.
+	followsEdit, followsOwnEdit bool
 
 	// rawError is the truncated text of the error. It may contain the values of
 	// Secrets, so show errorText instead.
@@ -85,11 +93,12 @@ type finishedRun struct {
 	redactedError fmt.Stringer
 }
 
-// newFinishedRun converts a reconcile, except for its causes.
+// newFinishedRun converts a reconcile, except for the list of its causes.
 func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
+	isNotReady := errors.Is(ended.Err, workqueue.ErrAgain)
 	run := &finishedRun{
 		key:      keptKey(ended.Item),
-		failed:   ended.Err != nil,
+		failed:   ended.Err != nil && !isNotReady,
 		next:     ended.Next,
 		loop:     ended.Loop,
 		Try:      ended.Tries,
@@ -100,32 +109,56 @@ func newFinishedRun(ended *telemetry.Reconcile) *finishedRun {
 		Outcome:  ended.Outcome.String(),
 	}
 
+	run.noteEdits(ended)
+
 	// Asking a redact.Error for its text starts the search for Secrets, which
 	// would delay the worker that calls this function. So keep its message, which
 	// errorText searches on demand. The error itself may be of any size.
 	// It is not unwrapped, because an error that wraps it has a text of its own.
-	if redacted, ok := ended.Err.(*redact.Error); ok {
+	switch redacted, isRedacted := ended.Err.(*redact.Error); {
+	case isNotReady:
+		run.Outcome = notReady
+	case isRedacted:
 		run.redactedError = redacted.Message()
-		run.rawError = truncate(redacted.Cause.Error())
-	} else if run.failed {
-		run.rawError = truncate(ended.Err.Error())
+		run.rawError = shortenError(redacted.Cause.Error())
+	case run.failed:
+		run.rawError = shortenError(ended.Err.Error())
 	}
+
 	if ended.Absence != telemetry.Present {
 		run.Absence = ended.Absence.String()
 	}
 	return run
 }
 
+// noteEdits sets followsEdit and followsOwnEdit. It skips the causes of an earlier
+// try, because that run shows them.
+func (r *finishedRun) noteEdits(ended *telemetry.Reconcile) {
+	for _, cause := range ended.Causes {
+		if cause.WasTried || cause.Kind == nil || !cause.IsEdit() {
+			continue
+		}
+
+		r.followsEdit = true
+		if cause.Key == ended.Item && ended.Kind != nil && cause.Kind.GVK == ended.Kind.GVK {
+			r.followsOwnEdit = true
+			return
+		}
+	}
+}
+
 // errorText returns the error as it may be shown. It may have to search the
 // text for Secrets, so workers must neither call it nor wait for it.
 func (r *finishedRun) errorText() string {
 	if r.redactedError != nil {
-		return truncate(r.redactedError.String())
+		return shortenError(r.redactedError.String())
 	}
 	return r.rawError
 }
 
-func truncate(text string) string { return shorten.Middle(text, maxError) }
+// shortenError returns what is kept of the text of an error. It leaves out the color
+// codes that the output of a program may have put there.
+func shortenError(text string) string { return shorten.Middle(ansi.Strip(text), maxError) }
 
 // keptName returns the copy of a name or a path that the dashboard may keep. The
 // original may point into an object, and would then keep all of it in memory. It
@@ -219,56 +252,90 @@ func (h *keyHistory) lastRun() *finishedRun {
 	return h.runs[len(h.runs)-1]
 }
 
-// firstTry returns the index in h.runs of the first of the consecutive failures
-// that precede the last run. If no failure precedes the last run, it returns
-// the index of that run. h.runs must not be empty.
-func (h *keyHistory) firstTry() int {
-	i := len(h.runs) - 1
-	for i > 0 && h.runs[i-1].failed {
-		i--
+// firstTry returns the first run in the present series of failures, or nil if the
+// last run has not failed. h.runs must not be empty.
+func (h *keyHistory) firstTry() *finishedRun {
+	last := h.lastRun()
+	if !last.failed {
+		return nil
 	}
-	return i
+	return h.newestRun(func(r *finishedRun) bool { return r.number == last.firstFailure })
+}
+
+// newestRun returns the newest run that matches, or nil.
+func (h *keyHistory) newestRun(matches func(*finishedRun) bool) *finishedRun {
+	for _, r := range slices.Backward(h.runs) {
+		if matches(r) {
+			return r
+		}
+	}
+	return nil
 }
 
 // add remembers a run. If the history then has more than maxRuns, add removes
 // one run and returns it. Otherwise it returns nil.
 //
-// Normally the oldest run is removed. But in a long series of failures the
-// first one is kept, because its causes show which change started the failures.
-// After ten failures in a row, for example, the history has try 1, a gap of
-// two, and tries 4 to 10.
+// It removes the oldest run, but spares those that explain the others. After ten
+// failures in a row, for example, the history has try 1, a gap of two, and tries 4
+// to 10. And the runs for the status of a rollout do not displace its cause.
 func (h *keyHistory) add(r *finishedRun) (forgotten *finishedRun) {
+	if last := h.lastRun(); last != nil {
+		r.follow(last)
+	}
+	h.runs = append(h.runs, r)
+	h.recent.add(r.Ended)
+	if len(h.runs) <= maxRuns {
+		return nil
+	}
+
+	// The edit of the key's own object is spared by itself, because the controller's
+	// reaction to it is usually the edit of a child.
+	spared := []*finishedRun{
+		h.firstTry(),
+		h.newestRun(func(r *finishedRun) bool { return r.followsEdit }),
+		h.newestRun(func(r *finishedRun) bool { return r.followsOwnEdit }),
+	}
+	i := slices.IndexFunc(h.runs, func(r *finishedRun) bool { return !slices.Contains(spared, r) })
+	forgotten = h.runs[i]
+	h.runs = slices.Delete(h.runs, i, i+1)
+	return forgotten
+}
+
+// follow numbers a run as the one after last.
+func (r *finishedRun) follow(last *finishedRun) {
+	r.number = last.number + 1
+	r.firstFailure = r.number
+	if !last.failed || !r.failed {
+		return
+	}
+	r.firstFailure = last.firstFailure
+
 	// A key often fails with the same error again and again. To save memory, such
 	// runs share one copy of the text, and of the Secrets to hide in it.
-	if last := h.lastRun(); last != nil && r.failed && last.rawError == r.rawError {
+	if last.rawError == r.rawError {
 		r.rawError = last.rawError
 		if last.redactedError != nil {
 			r.redactedError = last.redactedError
 		}
 	}
-
-	h.runs = append(h.runs, r)
-	h.recent.add(r.Ended)
-	switch {
-	case len(h.runs) <= maxRuns:
-	case r.failed && h.firstTry() == 0:
-		// All remembered runs have failed, so keep the first.
-		forgotten = h.runs[1]
-		h.runs = slices.Delete(h.runs, 1, 2)
-		h.gap++
-	default:
-		forgotten = h.runs[0]
-		h.runs = slices.Delete(h.runs, 0, 1)
-		h.gap = 0
-	}
-	return forgotten
 }
 
-// consecutiveRuns returns the remembered runs after the gap, or all of them if
+// gapBefore returns the number of forgotten runs between runs[i] and the one before
+// it, or 0 for the oldest.
+func (h *keyHistory) gapBefore(i int) int {
+	if i == 0 {
+		return 0
+	}
+	return h.runs[i].number - h.runs[i-1].number - 1
+}
+
+// consecutiveRuns returns the remembered runs after the last gap, or all of them if
 // there is no gap.
 func (h *keyHistory) consecutiveRuns() []*finishedRun {
-	if h.gap > 0 {
-		return h.runs[1:]
+	for i := range slices.Backward(h.runs) {
+		if h.gapBefore(i) > 0 {
+			return h.runs[i:]
+		}
 	}
 	return h.runs
 }

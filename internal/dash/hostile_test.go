@@ -35,7 +35,7 @@ type apiObject interface {
 }
 
 // updateOf returns the cause for an update of an object of the core group.
-func updateOf(t *testing.T, encoding wire.Encoding, older, newer apiObject) telemetry.Cause {
+func updateOf(t testing.TB, encoding wire.Encoding, older, newer apiObject) telemetry.Cause {
 	goType := reflect.TypeOf(older)
 	encode := func(object apiObject) *wire.Object {
 		object.SetName("a")
@@ -80,7 +80,19 @@ func wideFields(n int) string {
 
 // withWideFields returns a ConfigMap with 20 keys that none of its managers owns.
 func withWideFields(version int) apiObject {
-	object := &corev1.ConfigMap{ObjectMeta: managedBy(wideFields(5000), "a", "b")}
+	return withUnownedData(managedBy(wideFields(5000), "a", "b"), version)
+}
+
+// withSearchedFields is like withWideFields, but the field sets are just small enough
+// for the owners of a change to be looked up in them.
+func withSearchedFields(version int) apiObject {
+	meta := managedBy(wideFields(2500), "a")
+	meta.ManagedFields = append(meta.ManagedFields, managedBy(`{"f:other":{}}`, "b").ManagedFields...)
+	return withUnownedData(meta, version)
+}
+
+func withUnownedData(meta metav1.ObjectMeta, version int) apiObject {
+	object := &corev1.ConfigMap{ObjectMeta: meta}
 	object.Data = map[string]string{}
 	for i := range 20 {
 		object.Data[fmt.Sprint(i)] = fmt.Sprint(version)
@@ -90,7 +102,8 @@ func withWideFields(version int) apiObject {
 
 func TestChanged_allocatesASmallMultipleOfTheObjects(t *testing.T) {
 	for name, version := range map[string]func(int) apiObject{
-		"wide fields": withWideFields,
+		"wide fields":     withWideFields,
+		"searched fields": withSearchedFields,
 		"shrinking fields": func(version int) apiObject {
 			return &corev1.ConfigMap{ObjectMeta: managedBy(wideFields(10_000-version), "a")}
 		},
@@ -122,6 +135,23 @@ func TestChanged_allocatesASmallMultipleOfTheObjects(t *testing.T) {
 			}
 		}
 	}
+}
+
+// BenchmarkAuthor looks for the author of a change that nobody owns. Its cost should
+// be a small multiple of that of decoding the two versions.
+func BenchmarkAuthor(b *testing.B) {
+	cause := updateOf(b, wire.Protobuf, withSearchedFields(1), withSearchedFields(2))
+	b.Run("decode", func(b *testing.B) {
+		for b.Loop() {
+			cause.DecodeVersions()
+		}
+	})
+	b.Run("search", func(b *testing.B) {
+		b.ReportAllocs()
+		for b.Loop() {
+			cause.Author()
+		}
+	})
 }
 
 func TestCauseDocument_searchesLittleOfLargeFieldSets(t *testing.T) {

@@ -112,7 +112,7 @@ func (s *keySearch) addKey(r *recorder, k *keyEntry) {
 		(s.namespace == "" || s.namespace == k.name.Namespace) &&
 		(s.kind == "" || s.kind == k.Kind) &&
 		(s.failure == "" || s.withFailure.Has(controllerKey{r, k.name}))
-	if !matchesFilters || !s.matchesText(k) {
+	if !matchesFilters || !s.matchesText(r, k) {
 		return
 	}
 
@@ -177,7 +177,7 @@ func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 	snap := r.fullSnapshot()
 	for name := range snap.lastRuns {
 		k := snap.historyOnlyEntry(name)
-		if _, known := snap.keyIndex[name]; known || !s.matchesText(&k) {
+		if _, known := snap.keyIndex[name]; known || !s.matchesText(r, &k) {
 			continue
 		}
 		if _, exists := r.controller.Object(name); !exists {
@@ -187,16 +187,18 @@ func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 }
 
 // matchesText reports whether the text of the query occurs in the namespace,
-// the name, NAMESPACE/NAME or the last error of a key. It ignores case, even in
-// names, because some names have capitals, for example those of Roles.
-func (s *keySearch) matchesText(k *keyEntry) bool {
+// the name, NAMESPACE/NAME or the last error of a key. These may also follow the
+// name of the controller and a slash, as in an ID and in the log of "hark run". It
+// ignores case, even in names, because some names have capitals, for example those
+// of Roles.
+func (s *keySearch) matchesText(r *recorder, k *keyEntry) bool {
 	matches := func(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 	switch {
 	case s.text == "":
 		return true
 	case matches(k.name.Name), matches(k.name.Namespace):
 		return true
-	case strings.Contains(s.text, "/") && matches(k.name.String()):
+	case strings.Contains(s.text, "/") && (matches(r.name+"/"+k.name.String()) || matches(r.keyID(k.name))):
 		return true
 	}
 	return matches(k.Error)

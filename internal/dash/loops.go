@@ -62,6 +62,24 @@ func (r *recorder) repeatingKeys(now time.Time) []dashapi.Attention {
 	})
 }
 
+// keysThatRepeat returns the keys to which a code of this file applies, or the code
+// "fight". It returns none for other codes.
+func (r *recorder) keysThatRepeat(code string, now time.Time) (keys []watch.Key) {
+	switch code {
+	case "loop":
+		return slices.Collect(maps.Keys(r.slowedKeys(now)))
+	case "looping", "changing":
+		return slices.Collect(maps.Keys(r.loopingKeys(now)))
+	case "frequent":
+		return slices.Collect(maps.Keys(r.snapshot().frequent))
+	case "fight":
+		for _, f := range r.snapshot().fights {
+			keys = append(keys, f.Key)
+		}
+	}
+	return keys
+}
+
 // loopingKeys returns the keys that keep triggering themselves but are not
 // slowed down, each with the time at which its loop began.
 func (r *recorder) loopingKeys(now time.Time) map[watch.Key]time.Time {

@@ -29,7 +29,7 @@ const settleTime = 5 * time.Second
 var codesBySeverity = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
 	"server-error", "undecodable", "stale",
-	noWorker, allStuck, waiting, stuck, behind, "overrun", "panic", parked, retrying,
+	noWorker, allStuck, waiting, stuck, behind, "overrun", "panic", abandoned, parked, retrying,
 	"loop", "fight", leaseUnusable,
 }
 

@@ -21,7 +21,7 @@ type keyQuery struct {
 	// An empty filter matches all keys.
 	states                      []string // some of allStates
 	controller, namespace, kind string
-	failure                     string // the id of a failureGroup
+	failure                     string // the id of a failureGroup, or the code of a problem
 	text                        string // in lower case
 
 	sort       string // one of allSorts
@@ -42,7 +42,7 @@ const (
 var (
 	allStates = []string{
 		running, queued, unreconciled, outdated, retrying, parked, scheduled, waiting, done,
-		skipped, elsewhere, failing, stuck, missingObject,
+		notReady, abandoned, skipped, elsewhere, failing, stuck, missingObject,
 	}
 	allSorts = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
@@ -166,13 +166,13 @@ func (q *keyQuery) positionOf(controller string, k *keyEntry) sortPosition {
 
 // urgency returns a key's rank in the default order, where the keys that need
 // attention come first. Those are the keys whose reconcile hangs, then the
-// parked keys, which have failed and are not retried, and then those that fail
-// or wait for a cache.
+// parked and abandoned keys, which have failed and are not retried, and then those
+// that fail or wait for a cache.
 func urgency(k *keyEntry) float64 {
 	switch {
 	case k.Stuck:
 		return 0
-	case k.State == parked:
+	case k.State == parked, k.State == abandoned:
 		return 1
 	case k.Failing, k.State == waiting:
 		return 2

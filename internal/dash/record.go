@@ -108,9 +108,6 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	run := newFinishedRun(ended)
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
 
-	// ErrAgain only asks for another try, so it is not counted as a failure.
-	isFailure := run.failed && !errors.Is(ended.Err, workqueue.ErrAgain)
-
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -125,7 +122,7 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	r.board.workerTime.add(run.Ended, run.key.Namespace, min(ended.Duration, recentWindow).Seconds())
 
 	r.counts.Runs++
-	if isFailure {
+	if run.failed {
 		r.counts.Failures++
 	}
 	if panicked {
@@ -144,7 +141,7 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 // caller holds mu.
 func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *telemetry.Reconcile) {
 	for i, cause := range ended.Causes {
-		isHandledChange := cause.IsChange() && !run.failed
+		isHandledChange := cause.IsChange() && ended.Err == nil
 		if isHandledChange && !r.hasForeignQueue {
 			r.lastHandled = run.Ended
 		}

@@ -99,12 +99,15 @@ func (d *Dashboard) requeueKey(id string) (whyNot string) {
 
 // canRunSooner reports whether a requeue could make a key run sooner. It could
 // not if the key is already running, or is queued in the class Urgent, which is
-// where a requeue would put it.
+// where a requeue would put it. Nor could it if the controller has no run for the key.
 func canRunSooner(k *keyEntry) bool {
-	if k.State == queued {
+	switch k.State {
+	case queued:
 		return k.Class != workqueue.Urgent.String()
+	case running, abandoned, skipped:
+		return false
 	}
-	return k.State != running
+	return true
 }
 
 // authorize returns an error unless a request may requeue keys. Options.Actions

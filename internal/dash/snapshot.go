@@ -325,7 +325,7 @@ func (r *recorder) addRuns(snap *controllerSnapshot) map[watch.Key]runSummary {
 		}
 
 		last := history.runs[len(history.runs)-1]
-		summaries[k] = runSummary{history.waitingSince, last, history.runs[history.firstTry()]}
+		summaries[k] = runSummary{history.waitingSince, last, history.firstTry()}
 		snap.lastRuns[k] = last
 		if last.loop.Runs >= minLoopRuns && last.loop.Rest <= 0 {
 			snap.looping = append(snap.looping, k)

@@ -53,7 +53,7 @@ func TestDashboard_showsAStaleCacheAndItsWaitingKeys(t *testing.T) {
 	})
 }
 
-func TestDashboard_showsAParkedKeyWithAPendingRunAsParked(t *testing.T) {
+func TestDashboard_showsAParkedKeyWithAPendingRunAsRetrying(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("a", "give-up"))
 		o := w.settings()
@@ -65,11 +65,11 @@ func TestDashboard_showsAParkedKeyWithAPendingRunAsParked(t *testing.T) {
 		run(w, o)
 		rig.Settle(10 * time.Second)
 
-		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); k.State != "parked" ||
+		if k := get[dashapi.KeyDetails](w, "/api/keys/settings/shop/a"); k.State != "retrying" ||
 			k.Next.IsZero() {
-			t.Errorf("key %+v; want a parked one with its next run", k.Key)
+			t.Errorf("key %+v; want a retrying one with its next run", k.Key)
 		}
-		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Code != "parked" {
+		if a := get[dashapi.Status](w, "/api/state").Attention; len(a) != 1 || a[0].Code != "retrying" {
 			t.Errorf("attention %+v", a)
 		}
 	})

@@ -149,6 +149,9 @@ const (
 	// A Waiting key has made a read that a cache could not answer.
 	// KeyStatus.Error says why.
 	Waiting State = "waiting"
+	// An Abandoned key has work that has failed or was lost, and that is not tried
+	// again, typically because its object is gone.
+	Abandoned State = "abandoned"
 	// A Skipped key was never queued, because a filter dropped all its changes.
 	Skipped State = "skipped"
 	// A key is Elsewhere if this process is not the leader for it.
@@ -178,6 +181,9 @@ type KeyStatus struct {
 
 	// Failing is set from a failure until the next success, whatever the State.
 	Failing bool
+	// NotReady is set in place of Failing if the last reconcile has only asked for a
+	// retry, with workqueue.ErrAgain.
+	NotReady bool
 	// Tries counts the reconciles of the current series of failures, as
 	// workqueue.Attempt.Tries does.
 	Tries int

@@ -52,7 +52,7 @@ const (
 	// compares.
 	maxComparedObject = 32 << 10
 	// maxSearchedFields limits the bytes of the field sets in which the owners of
-	// changed fields are looked up. Their paths can be a hundred times as large.
+	// changed fields are looked up.
 	maxSearchedFields = 32 << 10
 )
 
@@ -98,12 +98,20 @@ func (c *Cause) isOneWrite() bool {
 // ownerOfChanges returns the manager that owns the fields that an update has
 // changed, or "" if there are several or none. entries are those of c.New.
 func (c *Cause) ownerOfChanges(entries []metav1.ManagedFieldsEntry) (author string) {
-	owners := ownersOf(entries)
-	if owners == nil {
+	if !areSearchable(entries) {
 		return ""
 	}
 
-	for _, change := range diff.Compare(c.DecodeVersions()) {
+	changes := diff.Compare(c.DecodeVersions())
+	owners := diff.NewOwners(changes)
+	for _, e := range entries {
+		if e.FieldsV1 != nil {
+			set, _ := e.FieldsV1.MarshalJSON() // an invalid set has no fields
+			owners.Add(e.Manager, set)
+		}
+	}
+
+	for _, change := range changes {
 		// A field without an owner, such as a removed one, belongs to the same write
 		// as the others if there was only one. The generation always does.
 		owner := owners.Of(change)
@@ -118,28 +126,17 @@ func (c *Cause) ownerOfChanges(entries []metav1.ManagedFieldsEntry) (author stri
 	return author
 }
 
-// ownersOf indexes the fields of the entries. It returns nil if there are no
-// entries, or if their sets exceed maxSearchedFields, because a set that is left
-// out might share a field.
-func ownersOf(entries []metav1.ManagedFieldsEntry) *diff.Owners {
+// areSearchable reports whether entries have field sets, of at most
+// maxSearchedFields together. It would not do to search only some of them, because a
+// set that is left out might share a field.
+func areSearchable(entries []metav1.ManagedFieldsEntry) bool {
 	size := 0
 	for _, e := range entries {
 		if e.FieldsV1 != nil {
 			size += len(e.FieldsV1.GetRawBytes())
 		}
 	}
-	if size == 0 || size > maxSearchedFields {
-		return nil
-	}
-
-	owners := &diff.Owners{}
-	for _, e := range entries {
-		if e.FieldsV1 != nil {
-			set, _ := e.FieldsV1.MarshalJSON() // an invalid set has no fields
-			owners.Add(e.Manager, set)
-		}
-	}
-	return owners
+	return size > 0 && size <= maxSearchedFields
 }
 
 // writersBetween returns the managers whose entries show that they have written
@@ -191,18 +188,24 @@ func writerOf(e metav1.ManagedFieldsEntry) writer {
 // managedFields returns the managedFields of o, or none if o is nil or cannot
 // be decoded. The caller must not modify them.
 func managedFields(o *wire.Object) []metav1.ManagedFieldsEntry {
+	return metadataOf(o).GetManagedFields()
+}
+
+// metadataOf returns the metadata of o, which are empty if o is nil or cannot be
+// decoded. The caller must not modify them.
+func metadataOf(o *wire.Object) metav1.Object {
 	// codec would convert all of a flat object to JSON, only to read its metadata.
 	if o != nil && o.Encoding() == wire.Flat {
 		if object, ok := flat.Value(o).(metav1.Object); ok {
-			return object.GetManagedFields()
+			return object
 		}
 	}
 
 	metadata, err := codec.As[metav1.PartialObjectMetadata](o)
 	if err != nil {
-		return nil
+		return &metav1.ObjectMeta{}
 	}
-	return metadata.ManagedFields
+	return metadata
 }
 
 // comparisonCost returns the number of bytes that hasGainedField has to decode.
@@ -295,8 +298,15 @@ func (c *Cause) DecodeVersions() (before, after map[string]any) {
 // controllers its field sets are mere bytes, but an Unstructured would get a map
 // for each field in them.
 func withoutFieldSets(o *wire.Object) *wire.Object {
-	if o.Encoding() == wire.Flat {
-		return o // its fields cannot be removed without decoding it
+	if o.Encoding() != wire.Flat {
+		return o.WithoutManagedFields()
 	}
-	return o.WithoutManagedFields()
+
+	// A wrapped value is shared, so it must not be modified.
+	object, ok := flat.Value(o).(metav1.Object)
+	if !ok || flat.Unwrap(o) != nil {
+		return o
+	}
+	object.SetManagedFields(nil)
+	return flat.Wrap(metav1.ObjectMeta{}, object)
 }

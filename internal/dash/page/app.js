@@ -2,15 +2,16 @@
 // each new state, and handles input.
 
 import { html, render } from './html.js';
-import { language, number, t } from './text.js';
+import { hasText, language, number, t } from './text.js';
 import {
+  acceptsRequeue,
   clock,
-  displayName,
   duration,
   encodePath,
   errorText,
   icon,
   link,
+  qualifiedTitle,
   soft,
   title,
   tone,
@@ -165,7 +166,7 @@ function header(at) {
 }
 
 function tabs(at, state) {
-  const failedKeys = c => (c.keys.parked || 0) + (c.keys.failing || 0);
+  const failedKeys = c => (c.keys.parked || 0) + (c.keys.failing || 0) + (c.keys.abandoned || 0);
   const problems = {
     keys: state?.controllers.reduce((sum, c) => sum + failedKeys(c), 0),
     informers: state?.informers.filter(i => tone(i.state)).length,
@@ -287,7 +288,7 @@ function confirmRequeue(keys) {
 function requeueForm(keys, knownToken) {
   const items = keys
     .slice(0, 5)
-    .map(k => html`<li class="cut">${icon(k.state)} ${title(k.id)}</li>`);
+    .map(k => html`<li class="cut">${icon(k.state)} ${qualifiedTitle(k.id)}</li>`);
   const more = keys.length - items.length;
   const submit = html`<button class="main" value="yes"
     ${knownToken && html`autofocus`}>${t('doRequeue')}</button>`;
@@ -317,10 +318,7 @@ async function submitRequeue(form, keys, knownToken) {
     saveSetting('token', token, sessionStorage);
     picked.clear();
 
-    const refused =
-      left.length > 0 &&
-      html`. ${t('notRequeued', { n: left.length, why: displayName(left[0].why) })}`;
-    toast(html`${t('requeued', { n: requeued })}${refused}`);
+    toast(html`${t('requeued', { n: requeued })}${left.length > 0 && refusal(left)}`);
 
     load();
   } catch (error) {
@@ -330,6 +328,13 @@ async function submitRequeue(form, keys, knownToken) {
     }
     throw error;
   }
+}
+
+// refusal says why some keys were not requeued. A reason that is no code is the
+// text of an error, which is always in English.
+function refusal(left) {
+  const [{ why }] = left;
+  return t('notRequeued', { n: left.length, why: hasText(why) ? t(why) : t('cannotRun', { why }) });
 }
 
 // A click on an element with data-do="NAME" calls the action of that name with
@@ -377,7 +382,8 @@ const actions = {
 
   async requeueAll({ dataset: { filters } }) {
     const { keys } = await getJSON(`api/keys?${filters}&limit=${maxRequeued}`);
-    if (keys.length) confirmRequeue(keys);
+    const accepted = keys.filter(acceptsRequeue);
+    if (accepted.length) confirmRequeue(accepted);
     else toast(t('noMatch'));
   },
 

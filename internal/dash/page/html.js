@@ -29,7 +29,13 @@ function fill(value) {
 export function render(element, markup) {
   const made = document.createElement('template');
   made.innerHTML = fill(markup);
+
+  // An element that changes its place loses the focus.
+  const focused = document.activeElement;
   patch(element, made.content);
+  if (focused !== document.activeElement && focused?.isConnected) {
+    focused.focus({ preventScroll: true });
+  }
 }
 
 // patch makes the children of old equal to those of next. Nodes with a data-key

@@ -4,6 +4,7 @@
 import { html } from './html.js';
 import { t } from './text.js';
 import {
+  acceptsRequeue,
   age,
   causeSummary,
   change,
@@ -44,9 +45,11 @@ export function keyView(k, mayRequeue) {
 
 const isDeleted = k => k.state === 'done' && k.kind && !k.object;
 
+const wasNotReady = k => k.runs?.[0]?.outcome === 'not-ready';
+
 function canRunSooner(k) {
-  if (k.state === 'queued') return k.class !== 'urgent' && !k.waitsFor;
-  return !isDeleted(k) && !['running', 'elsewhere', 'abandoned'].includes(k.state);
+  const isDue = k.state === 'running' || (k.state === 'queued' && k.class === 'urgent');
+  return acceptsRequeue(k) && !isDue;
 }
 
 function heading(k, mayRequeue) {
@@ -152,18 +155,20 @@ function explain(k, controller, mayRequeue) {
   };
 
   if (k.stuck) return t('isStuck', values);
-  if (k.limited) return t('isLimited', values);
+  if (k.limited && !wasNotReady(k)) return t('isLimited', values);
   if (isOnlyTerminating(k)) return t('isTerminating');
 
   switch (k.state) {
     case 'done':
       return explainDone(k, values);
     case 'running':
-      return t(k.tries ? 'isRunningAgain' : 'isRunning', values);
+      return t(k.tries && !wasNotReady(k) ? 'isRunningAgain' : 'isRunning', values);
     case 'queued':
       return explainQueued(k, controller, values);
     case 'retrying':
       return t(k.next ? 'isRetrying' : 'isRetryingLater', values);
+    case 'not-ready':
+      return t('isNotReady', values);
     case 'unreconciled':
       return t('isUnreconciled');
     case 'outdated':
@@ -235,6 +240,7 @@ function steps(k) {
 }
 
 function resultStep(k) {
+  if (wasNotReady(k)) return step('not-ready', t('not-ready'));
   if (k.tries) return step('failed', t('failed'), t('times', { n: k.tries }));
   if (k.error && k.state !== 'waiting') return step('failed', t('failed'));
   return step('done', t('succeeded'), after(k.steps.ended));
@@ -248,7 +254,7 @@ function stepsAfterRun(k) {
     list.push(step(k.state, t('nextRun'), detail));
   }
   if (k.state === 'waiting') list.push(step('waiting', t('waiting')));
-  if (k.state === 'parked' && !k.next) list.push(step('parked', t('noNextRun'), t('untilChange')));
+  if (k.state === 'parked') list.push(step('parked', t('noNextRun'), t('untilChange')));
   return list;
 }
 
@@ -278,7 +284,7 @@ function runs(k) {
 }
 
 function runView(run) {
-  if (run.gap) return html`<p class="gap soft">${t('moreTries', { n: run.gap })}</p>`;
+  if (run.gap) return html`<p class="gap soft">${t('moreRuns', { n: run.gap })}</p>`;
 
   const isOpen = run.started === opened.run?.started;
   const moreCauses = run.causes?.length > 1 && html` ${soft(`+${run.causes.length - 1}`)}`;

@@ -4,6 +4,7 @@
 import { html } from './html.js';
 import { number, t } from './text.js';
 import {
+  acceptsRequeue,
   age,
   causeSummary,
   cell,
@@ -14,12 +15,13 @@ import {
   keyLink,
   keyState,
   link,
+  qualifiedTitle,
   roughDuration,
   soft,
-  title,
   truncate,
   until,
 } from './parts.js';
+import { isHeld, pausedLabel } from './hold.js';
 
 export const pageSize = 50;
 export const maxRequeued = 500; // by one click; the server has no larger pages
@@ -32,6 +34,8 @@ const states = [
   'outdated',
   'retrying',
   'parked',
+  'abandoned',
+  'not-ready',
   'waiting',
   'missing-object',
   'scheduled',
@@ -135,7 +139,8 @@ export const firstPage = ({ after, from, ...filters }) => filters;
 // selects failed keys, it requeues those that match.
 function requeueButton(data, filters) {
   const failed = filters.failure || /^(parked|retrying|failing)$/.test(filters.state);
-  const n = picked.size || (failed && Math.min(data.matched, maxRequeued));
+  const offersAll = failed && data.keys.some(acceptsRequeue);
+  const n = picked.size || (offersAll && Math.min(data.matched, maxRequeued));
   return (
     n > 0 &&
     html`<button data-do="${picked.size ? 'requeuePicked' : 'requeueAll'}"
@@ -145,7 +150,8 @@ function requeueButton(data, filters) {
 
 function table(rows, data, filters, mayRequeue) {
   const sortable = (column, classes) => sortableHeader(column, classes, filters);
-  const selectAll = mayRequeue && checkbox('*', t('selectAll'));
+  const selectAll = mayRequeue && rows.some(isSelectable) && checkbox('*', t('selectAll'));
+  const reasonHeading = isHeld() ? pausedLabel(rows.filter(k => k.isNew).length) : t('reason');
   const ageAndKey = [sortable('age', 'c-age num'), sortable('key', 'c-key')];
   const figures = ['tries', 'duration', 'next'].map(column =>
     sortable(column, `c-num c-${column} num`),
@@ -153,8 +159,8 @@ function table(rows, data, filters, mayRequeue) {
 
   return html`<table class="keys cards"><thead><tr>
       <td class="c-pick">${selectAll}</td><th class="c-state">${t('state')}</th>${ageAndKey}
-      <th class="c-kind">${t('kind')}</th><th>${t('reason')}</th>${figures}</tr></thead>
-    <tbody>${rows.map(k => row(k, data, mayRequeue))}</tbody></table>`;
+      <th class="c-kind">${t('kind')}</th><th class="cut">${reasonHeading}</th>${figures}</tr></thead>
+    <tbody data-holds>${rows.map(k => row(k, data, mayRequeue))}</tbody></table>`;
 }
 
 function sortableHeader(column, classes, filters) {
@@ -168,9 +174,11 @@ function sortableHeader(column, classes, filters) {
 const checkbox = (id, label) =>
   html`<input type="checkbox" data-pick="${id}" aria-label="${label}">`;
 
+const isSelectable = k => !k.left && acceptsRequeue(k);
+
 function row(k, data, mayRequeue) {
-  const isSelectable = mayRequeue && !k.left;
-  const box = isSelectable && checkbox(k.id, t('select', { key: title(k.id) }));
+  const label = t('select', { key: qualifiedTitle(k.id) });
+  const box = mayRequeue && isSelectable(k) && checkbox(k.id, label);
   const hasAge = !k.left && !isOnlyTerminating(k) && k.since;
   const why = k.error ? truncate(k.error) : html`<span class="soft cut">${reason(k)}</span>`;
   const figures = [
@@ -217,30 +225,32 @@ function pagination(data, filters) {
 let shown = { url: '', rows: [] }; // the rows as they stand on the page
 
 // updateRows remembers and returns the rows to show for the keys from a URL.
-// While the pointer or the focus is on the list, the rows keep their positions,
-// so that a click does not hit another key.
+// While the list is held, its rows keep their positions, and new ones go to its end.
 function updateRows(keys, url) {
   let rows = keys;
-  if (shown.url === url && document.querySelector('.keys tbody:is(:hover, :focus-within)')) {
+  if (shown.url === url && isHeld()) {
     const current = new Map(keys.map(k => [k.id, k]));
     const previous = new Set(shown.rows.map(k => k.id));
-    const kept = shown.rows.map(k => current.get(k.id) || { ...k, left: true });
-    const added = keys.filter(k => !previous.has(k.id));
+    const kept = shown.rows.map(k =>
+      current.has(k.id) ? { ...current.get(k.id), isNew: k.isNew } : { ...k, left: true },
+    );
+    const added = keys.filter(k => !previous.has(k.id)).map(k => ({ ...k, isNew: true }));
     rows = [...kept, ...added];
   }
 
   shown = { url, rows };
   for (const id of picked) {
-    if (!rows.some(k => k.id === id && !k.left)) picked.delete(id);
+    if (!rows.some(k => k.id === id && isSelectable(k))) picked.delete(id);
   }
   return rows;
 }
 
-// syncFields sets the fields to what the address says, except the one that is
-// being used.
+// syncFields sets the fields to what the address says.
 export function syncFields(filters) {
   for (const field of document.querySelectorAll('[data-filter]')) {
-    if (field !== document.activeElement) field.value = filters[field.dataset.filter] || '';
+    // Setting the same value again would disturb somebody who is typing or choosing.
+    const value = filters[field.dataset.filter] || '';
+    if (field.value !== value) field.value = value;
   }
 
   const [all, ...boxes] = document.querySelectorAll('[data-pick]');

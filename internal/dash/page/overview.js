@@ -16,14 +16,16 @@ import {
   loopFacts,
   note,
   outcome,
+  qualifiedTitle,
   rate,
   roughDuration,
   soft,
+  splitID,
   stateLabel,
-  title,
   tone,
   truncate,
 } from './parts.js';
+import { isHeld, pausedLabel } from './hold.js';
 import { maxRequeued } from './keys.js';
 import { load } from './load.js';
 
@@ -66,15 +68,22 @@ const requeueButton = ({ failure, keys }) => html`<button data-do="requeueAll"
 function alertView(alert, index, state, button) {
   const { heading, why, to } = explain(alert, state);
   const subject = alert.failure || alert.informer || alert.key || alert.controllers || index;
-  const more =
-    alert.more > 0 && t(alert.error ? 'andOtherErrors' : 'andMoreKeys', { n: alert.more });
 
   return html`<li data-key="${alert.code} ${alert.reason} ${subject}">
     <span class="${tone(alert.code)}">${icon(alert.code)}</span>
-    <a href="${to}">${heading}${more}</a>
+    <span><a href="${to}">${heading}</a>${alert.more > 0 && moreLink(alert)}</span>
     <span class="soft why">${why}</span>
     <span class="num">${alert.since && age(alert.since, state)}</span>
     <span class="num">${button}</span></li>`;
+}
+
+// moreLink leads to all keys with the code of an alert, including those that have
+// got no line of their own. Only the lines for errors span controllers.
+function moreLink({ code, error, key, more }) {
+  const controller = !error && splitID(key).controller;
+  const filters = code === 'stuck' ? { state: code } : { failure: code };
+  const text = t(error ? 'andOtherErrors' : 'andMoreKeys', { n: more });
+  return html`<a class="more" href="${link('keys', { ...filters, controller })}">${text}</a>`;
 }
 
 function healthSummary(state, isLive) {
@@ -147,6 +156,7 @@ function explain(alert, state) {
   const keysIn = state => link('keys', { state, controller: names[0] });
 
   switch (code) {
+    case 'abandoned':
     case 'parked':
     case 'retrying':
     case 'panic': {
@@ -157,10 +167,8 @@ function explain(alert, state) {
       const to = link('keys', { failure: alert.failure });
       return { heading: t(`${code}.many`, values), why: error, to };
     }
-    case 'stuck': {
-      const to = alert.more ? link('keys', { state: 'stuck' }) : keyPage;
-      return { heading: t('isStuckKey', { key: values.key }), why: t('stuckWhy'), to };
-    }
+    case 'stuck':
+      return { heading: t('isStuckKey', { key: values.key }), why: t('stuckWhy'), to: keyPage };
     case 'loop':
       return { heading: t('loops', { key: values.key }), why: loopFacts(alert), to: keyPage };
     case 'looping':
@@ -237,7 +245,7 @@ function alertValues(alert, controllers, state) {
   const { informer, moreInformers } = alert;
   return {
     informer: moreInformers ? t('andMoreInformers', { informer, n: moreInformers }) : informer,
-    key: alert.key && title(alert.key),
+    key: alert.key && qualifiedTitle(alert.key),
     age: alert.since && age(alert.since, state),
     object: alert.object,
     leases: list(alert.leases || []),
@@ -313,7 +321,7 @@ const troubleWeight = 1e9;
 const informerWeight = i => (tone(i.state) ? troubleWeight : i.eventsPerSecond || 0);
 
 function controllerWeight(c) {
-  const isInTrouble = tone(c.state) || c.keys.parked || c.keys.failing;
+  const isInTrouble = tone(c.state) || c.keys.parked || c.keys.failing || c.keys.abandoned;
   return isInTrouble ? troubleWeight : c.keys.queued || 0;
 }
 
@@ -395,6 +403,8 @@ const countedStates = [
   'stuck',
   'failing',
   'parked',
+  'abandoned',
+  'not-ready',
   'waiting',
   'missing-object',
   'unreconciled',
@@ -524,26 +534,34 @@ function controllerWires(c, to, informerBoxes, informersById) {
 
 // ---- The last runs
 
-// These runs stay while the pointer or the focus is on them, so that a click
-// does not hit another key.
-let shownRuns = [];
+let shownRuns = []; // the runs as they stand on the page
 
-const lastRunsSection = state => html`<section><h2>${t('lastRuns')}</h2>
-  ${state.runs?.length ? lastRuns(state) : note(t('noRuns'))}</section>`;
+const runID = run => `${run.key} ${run.ended}`;
 
-function lastRuns(state) {
-  if (!document.querySelector('.runs tbody:is(:hover, :focus-within)')) shownRuns = state.runs;
+function lastRunsSection({ runs = [] }) {
+  const isPaused = isHeld();
+  if (!isPaused) shownRuns = runs;
 
+  // The state has only the last runs, so there may be more new ones than it shows.
+  const shown = new Set(shownRuns.map(runID));
+  const n = runs.filter(run => !shown.has(runID(run))).length;
+  const paused = isPaused && pausedLabel(n > 0 && n === runs.length ? `${n}+` : n);
+
+  return html`<section><h2>${t('lastRuns')} ${paused}</h2>
+    ${shownRuns.length ? lastRuns() : note(t('noRuns'))}</section>`;
+}
+
+function lastRuns() {
   const th = (column, classes) => html`<th class="${classes}">${t(column)}</th>`;
   const headers = html`${th('time', 'c-time')}${th('key', 'c-key')}<th>${t('cause')}</th>
     ${th('result', 'c-state')}${th('waited', 'c-num num')}${th('ran', 'c-num num')}`;
   return html`<table class="runs cards"><thead><tr>${headers}</tr></thead>
-    <tbody>${shownRuns.map(runRow)}</tbody></table>`;
+    <tbody data-holds>${shownRuns.map(runRow)}</tbody></table>`;
 }
 
 function runRow(run) {
   const waited = cell('waited', run.waitUnknown ? '–' : duration(run.waited));
-  return html`<tr data-key="${run.key} ${run.ended}">
+  return html`<tr data-key="${runID(run)}">
     <td class="soft">${clock(run.ended)}</td><td class="name cut">${keyLink(run.key)}</td>
     <td class="wide"><span class="cut">${causeSummary(run.causes?.[0])}</span></td>
     <td class="c-state">${outcome(run)}</td>${waited}${cell('ran', duration(run.duration))}</tr>`;

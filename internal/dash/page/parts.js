@@ -1,6 +1,7 @@
 // What several views show: ages, states with their icons, keys, causes of runs.
 
 import { html } from './html.js';
+import { live } from './live.js';
 import { hasText, number, t } from './text.js';
 
 // duration writes a duration in seconds as kubectl does: <0.1ms, 0.3ms, 212ms,
@@ -65,6 +66,8 @@ const shapes = {
   parked: 'M4 4h8v8H4z',
   scheduled: `${circle}M8 5v3.2l2 1.2`,
   waiting: hourglass,
+  'not-ready': hourglass,
+  abandoned: cross,
   terminating: hourglass,
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
@@ -157,6 +160,7 @@ export const displayName = state => (hasText(state) ? t(state) : state);
 
 // outcome is the result of a run in a word.
 export function outcome(run) {
+  if (run.outcome === 'not-ready') return stateLabel(run.outcome);
   if (!run.error) return stateLabel('done', t('succeeded'));
   if (run.outcome === 'interrupted') return stateLabel('stopped', t('interrupted'));
   return run.try ? stateLabel('failed', t('failedTry', { n: run.try })) : stateLabel('failed');
@@ -174,6 +178,23 @@ export function splitID(id) {
 // title is a key as people write it: namespace/name.
 export const title = id => namespacedName(splitID(id));
 
+// qualifier tells a key from those of the same name in other controllers. It is
+// the kind, or the controller's name if several have that kind, or '' if there
+// is only one controller.
+function qualifier(id) {
+  const { controllers } = live.state;
+  if (controllers.length < 2) return '';
+
+  const kind = controllerOf(id)?.objectKind;
+  const isUnique = kind && controllers.filter(c => c.objectKind === kind).length === 1;
+  return isUnique ? kind : splitID(id).controller;
+}
+
+const controllerOf = id => live.state.controllers.find(c => c.name === splitID(id).controller);
+
+// qualifiedTitle is a title that names only one key: Service shop/web.
+export const qualifiedTitle = id => `${qualifier(id)} ${title(id)}`.trimStart();
+
 export const namespacedName = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : name);
 
 export const encodePath = path => path.split('/').map(encodeURIComponent).join('/');
@@ -188,7 +209,9 @@ export function link(path, filters = {}) {
 export function keyLink(id) {
   const { namespace, name } = splitID(id);
   const prefix = namespace && soft(`${namespace}/`);
-  return html`<a href="${link(`keys/${id}`)}" title="${title(id)}">${prefix}${name}</a>`;
+  const kind = qualifier(id) && html`<span class="soft qualifier">${qualifier(id)} </span>`;
+  const href = link(`keys/${id}`);
+  return html`<a href="${href}" title="${qualifiedTitle(id)}">${kind}${prefix}${name}</a>`;
 }
 
 // truncate fits a text into the available width. A Go error keeps its end,
@@ -261,6 +284,14 @@ export function loopFacts({ runs, field, by }) {
 // isOnlyTerminating tells whether the controller has nothing to do for an
 // object that is being deleted.
 export const isOnlyTerminating = k => k.state === 'done' && k.terminating;
+
+// acceptsRequeue is false for a key whose controller would refuse a requeue,
+// unless that is only because the key is about to run anyway.
+export function acceptsRequeue(k) {
+  const isInactive = ['stopped', 'not-started', 'standby'].includes(controllerOf(k.id)?.state);
+  const isGone = k.state === 'done' && k.absent;
+  return !isInactive && !isGone && !['elsewhere', 'abandoned', 'skipped'].includes(k.state);
+}
 
 // keyState is the state of a key in a word. A key that waits or runs after a
 // failure keeps the tone of a failure.

@@ -47,7 +47,10 @@ const texts = {
     'The program or a proxy has answered with HTTP status {status}.',
     '程序或代理返回了 HTTP 状态码 {status}。',
   ],
-  'error.refused': ['The program has refused the request: {message}', '程序拒绝了请求：{message}'],
+  'error.refused': [
+    'The program has refused the request: {message}',
+    '程序拒绝了请求（HTTP 状态码 {status}）。',
+  ],
   'error.bad-token': [
     'The token is missing or wrong. It changes each time the program starts.',
     '令牌缺失或不正确。程序每次启动都会生成新的令牌。',
@@ -79,6 +82,7 @@ const texts = {
   done: ['Done', '已完成'],
   skipped: ['Not queued', '未入队'],
   elsewhere: ['Not handled here', '非本进程处理'],
+  'not-ready': ['Not ready yet', '尚未就绪'],
   abandoned: ['Given up', '已放弃'],
   standby: ['Standing by', '待命中'],
   standbyFor: ['Standing by: {others} {o:works|work}', '待命中：{others} 在工作'],
@@ -294,6 +298,11 @@ const texts = {
     '{n} {n:key is|keys are} parked, not retried any more',
     '{n} 个 key 已搁置，不再重试',
   ],
+  'abandoned.one': ['{key} is given up, and will not run again', '{key} 已放弃，不会再运行'],
+  'abandoned.many': [
+    '{n} {n:key is|keys are} given up, and will not run again',
+    '{n} 个 key 已放弃，不会再运行',
+  ],
   'retrying.one': ['{key} is failing and will be retried', '{key} 失败，正在重试'],
   'retrying.many': [
     '{n} {n:key is|keys are} failing and will be retried',
@@ -330,7 +339,7 @@ const texts = {
     '{key} was reconciled {n} times in the last minute',
     '{key} 在最近一分钟调谐了 {n} 次',
   ],
-  oldKeys: ['The keys of {controllers} are not current', '{controllers} 的键不是最新状态'],
+  oldKeys: ['The keys of {controllers} are not current', '{controllers} 的 key 不是最新状态'],
   oldKeysWhy: [
     'Reading them takes long, so they are renewed only every few seconds, and at least every 30.',
     '读取它们很耗时，所以每隔几秒才更新一次，最长间隔 30 秒。',
@@ -395,6 +404,8 @@ const texts = {
 
   // Runs and their causes
   lastRuns: ['Last runs', '最近的运行'],
+  paused: ['paused', '已暂停'],
+  pausedWithNew: ['paused, {n} new', '已暂停，有 {n} 条更新'],
   noRuns: ['Nothing has run yet.', '还没有运行过。'],
   time: ['Time', '时间'],
   cause: ['Why it ran', '运行原因'],
@@ -406,7 +417,7 @@ const texts = {
   failedTry: ['Try {n} failed', '第 {n} 次失败'],
   waitedFor: ['waited {age}', '排队 {age}'],
   ranFor: ['ran {age}', '运行 {age}'],
-  moreTries: ['{n} more {n:try|tries} failed', '另有 {n} 次失败'],
+  moreRuns: ['{n} more {n:run|runs}', '另有 {n} 次运行'],
   changedBy: ['{object} changed by {who}', '{who} 修改了 {object}'],
   changed: ['{object} changed', '{object} 有变化'],
   created: ['{object} created', '{object} 已创建'],
@@ -500,8 +511,8 @@ const texts = {
     '缓存中没有该对象，上次运行在 {age} 前。',
   ],
   isAbandoned: [
-    'Not reconciled: the last run failed, and this process does not try again.',
-    '尚未调谐：上次运行失败，本进程不再重试。',
+    'Not reconciled: this process has given up, and does not try again.',
+    '尚未调谐：本进程已放弃，不再重试。',
   ],
   isElsewhere: [
     '{holder} holds the Lease of this key. Its dashboard shows the result.',
@@ -536,6 +547,10 @@ const texts = {
   isRetrying: [
     'Not reconciled: {n} {n:try has failed|tries in a row have failed}. The next one is in {due}.',
     '尚未调谐：已连续失败 {n} 次，{due} 后再试。',
+  ],
+  isNotReady: [
+    'Not ready yet: its last run has asked for another try, which is in {due}. This counts as no failure.',
+    '尚未就绪：上次运行要求稍后再试，{due} 后重试，不算作失败。',
   ],
   isRetryingLater: [
     'Not reconciled: {n} {n:try has failed|tries in a row have failed}. It is retried after a backoff.',
@@ -687,7 +702,8 @@ const texts = {
   doRequeue: ['Requeue', '重新入队'],
   requeued: ['{n} {n:key|keys} requeued', '{n} 个 key 已重新入队'],
   unknown: ['unknown', '找不到'],
-  notRequeued: ['{n} not requeued: {why}', '{n} 个未入队：{why}'],
+  notRequeued: ['. {n} not requeued: {why}', '。{n} 个未入队：{why}'],
+  cannotRun: ['{why}', '控制器现在无法运行'],
   readOnly: [
     'Read-only. To requeue here, start hark with {flag}, or set {option}.',
     '只读。如需在此重新入队，请在启动 hark 时加上 {flag}，或设置 {option}。',

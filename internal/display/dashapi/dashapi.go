@@ -25,7 +25,8 @@
 //	controller   only the keys of this controller
 //	namespace    only the keys in this namespace
 //	kind         only the keys of this kind
-//	failure      only the keys of the problem with this Attention.Failure
+//	failure      only the keys of the problem with this Attention.Failure, or of
+//	             all problems with this Attention.Code, if those have More
 //	q            text in the name or the last error, without the spaces around
 //	             it; the search includes deleted objects whose runs are remembered
 //	sort         urgency, age, tries, duration, next or key
@@ -140,7 +141,7 @@ type Attention struct {
 	//   - with a Lease: no-worker, or lease-unusable if another process works
 	//     but this one could not take over
 	//   - with a controller: all-stuck, behind, overrun
-	//   - with failing keys: panic, parked, retrying
+	//   - with failing keys: panic, abandoned, parked, retrying
 	//   - with keys that have waited some seconds for a cache or the server:
 	//     waiting
 	//   - with one key: stuck, loop (its own writes keep triggering it), fight
@@ -183,8 +184,8 @@ type Attention struct {
 	// names and IDs.
 	Error string    `json:"error,omitempty"`
 	Since time.Time `json:"since,omitzero"`
-	// Failure is set for "panic", "parked" and "retrying". As a parameter of
-	// api/keys, it selects the keys that Keys counts.
+	// Failure is set for "panic", "abandoned", "parked" and "retrying". As a
+	// parameter of api/keys, it selects the keys that Keys counts.
 	Failure string `json:"failure,omitempty"`
 
 	// PerSecond holds the rates that led to the code "behind" or "catching-up".
@@ -388,6 +389,8 @@ type KeyCounts struct {
 	Parked    int `json:"parked"`
 	Scheduled int `json:"scheduled"`
 	Waiting   int `json:"waiting,omitempty"`
+	NotReady  int `json:"not-ready,omitempty"`
+	Abandoned int `json:"abandoned,omitempty"`
 	Done      int `json:"done,omitempty"`
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
@@ -448,6 +451,7 @@ type Requeued struct {
 //   - running: the key is being reconciled.
 //   - queued: the key is already queued as urgent.
 //   - elsewhere: this process is not the leader for the key.
+//   - abandoned, skipped: the controller has no run for a key in this state.
 //   - unknown: there is no such key.
 //   - the text of any other error that the controller returned.
 type LeftKey struct {

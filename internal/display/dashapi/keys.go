@@ -18,10 +18,10 @@ type Key struct {
 	// the leader for the key. It names the leader, if one is known.
 	Holder string `json:"holder,omitempty"`
 
-	// State is "done", "abandoned", or a telemetry.State such as "running",
+	// State is "done", "not-ready", or a telemetry.State such as "running",
 	// "queued" or "parked" (failed, and not retried until something changes). A
-	// key is abandoned if its last run failed, the object is gone, and this
-	// process does not try again.
+	// key is not ready while it waits for a retry that its last run has asked for
+	// without failing.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
 	// Failing is set from a failure until the next success, even while the key is
@@ -29,6 +29,8 @@ type Key struct {
 	Failing bool `json:"failing,omitempty"`
 	// Stuck is set if the current run seems to hang: see workqueue.Running.
 	Stuck bool `json:"stuck,omitempty"`
+	// Absent is set if the cache does not have the key's object.
+	Absent bool `json:"absent,omitempty"`
 	// Terminating is set if the key's object is being deleted, whatever the State.
 	Terminating bool `json:"terminating,omitempty"`
 	// MissingObject names an object that the key's reconcile has tried to read
@@ -39,7 +41,7 @@ type Key struct {
 	// Class and Lane determine the key's place in the queue. Class is its
 	// priority: routine, change or urgent. Lane is the group of keys, such as a
 	// namespace, that takes turns with other groups. They are set only if State
-	// is running, queued, retrying or scheduled. Class is absent with a
+	// is running, queued, retrying, not-ready or scheduled. Class is absent with a
 	// Controller.ForeignQueue.
 	Class string `json:"class,omitempty"`
 	Lane  string `json:"lane,omitempty"`
@@ -216,7 +218,7 @@ type Run struct {
 
 	// Absence says why the run had no object: deleted, unselected or "not found".
 	Absence string `json:"absence,omitempty"`
-	// Outcome is succeeded, requeued, retried, parked or interrupted.
+	// Outcome is succeeded, requeued, not-ready, retried, parked or interrupted.
 	Outcome string  `json:"outcome,omitempty"`
 	Error   string  `json:"error,omitempty"`
 	Causes  []Cause `json:"causes,omitempty"`

@@ -1,63 +1,111 @@
 package diff
 
 import (
+	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	"iter"
 	"strings"
 )
 
-// Owners says which field manager owns a changed field. The zero value knows no
-// fields.
+// Owners says which field manager owns the fields of some changes.
+//
+// It indexes only the paths that lead to those fields. A field set names each field
+// once, whereas its paths repeat all that is above them, so together they can be a
+// hundred times as large as the set.
 type Owners struct {
+	// wanted holds the enclosingPaths of the changes.
+	wanted map[string]bool
+
 	// values holds the fields that are owned with everything in them, and
 	// containers the maps and list elements of which only the existence is owned.
 	// Both map a path to its manager, or to "" if several share the field.
 	values, containers map[string]string
 }
 
+// NewOwners returns an Owners that knows no managers yet, and that can answer for
+// the given changes.
+func NewOwners(changes []Change) *Owners {
+	o := &Owners{wanted: map[string]bool{}, values: map[string]string{}, containers: map[string]string{}}
+	for _, c := range changes {
+		for path := range enclosingPaths(c.Path) {
+			if o.wanted[path] {
+				break // so are the shorter ones
+			}
+			o.wanted[path] = true
+		}
+	}
+	return o
+}
+
+// enclosingPaths iterates over a path and those above it, the longest first. It
+// leaves out those that are longer than maxPath.
+func enclosingPaths(path string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for end := len(path); end > 0; end = strings.LastIndexAny(path[:end], ".[") {
+			if end <= maxPath && !yield(path[:end]) {
+				return
+			}
+		}
+	}
+}
+
 // Add records the fields of one entry of metadata.managedFields. fieldsV1 is the
 // JSON of its field set, and is ignored if it is malformed. For its format, see
 // https://kubernetes.io/docs/reference/using-api/server-side-apply/.
 func (o *Owners) Add(manager string, fieldsV1 []byte) {
-	if o.values == nil {
-		o.values = map[string]string{}
-		o.containers = map[string]string{}
-	}
-
-	var fields map[string]any
-	if json.Unmarshal(fieldsV1, &fields) == nil {
-		o.add(manager, "", fields)
+	// Finding a repeated name would take an index of all names.
+	unchecked := jsontext.AllowDuplicateNames(true)
+	if jsontext.Value(fieldsV1).IsValid(unchecked) {
+		o.add(manager, make([]byte, 0, 2*maxPath), jsontext.NewDecoder(bytes.NewBuffer(fieldsV1), unchecked))
 	}
 }
 
-// add records the field set at path. For example,
+// add records the field set at path, which is the next value in valid JSON. For
+// example,
 //
 //	{"f:conditions": {"k:{\"type\":\"Ready\"}": {"f:reason": {}}}}
 //
 // below the path status has the value status.conditions[type=Ready].reason.
-//
-// It leaves out the elements of lists that a path cannot select: plain values
-// such as finalizers, and those with several keys such as ports. Whoever owns one
-// of them need not have changed the list.
-func (o *Owners) add(manager, path string, fields map[string]any) {
-	if len(path) > maxPath {
+func (o *Owners) add(manager string, path []byte, in *jsontext.Decoder) {
+	// In a valid field set, each value is a set. Anything else counts as an empty one.
+	if in.PeekKind() != '{' {
+		_ = in.SkipValue()
+		claim(o.values, string(path), manager)
 		return
 	}
-	if len(fields) == 0 {
-		claim(o.values, path, manager)
-	}
 
-	for name, value := range fields {
-		// In a valid field set, each value is a set. Anything else counts as an
-		// empty one.
-		below, _ := value.(map[string]any)
+	_, _ = in.ReadToken()
+	if in.PeekKind() == '}' {
+		claim(o.values, string(path), manager)
+	}
+	for in.PeekKind() == '"' {
+		token, _ := in.ReadToken()
+		name := token.String()
 		if name == "." {
-			claim(o.containers, path, manager)
-		} else if field, isField := strings.CutPrefix(name, "f:"); isField {
-			o.add(manager, appendField(path, field), below)
-		} else if selector := managedElementSelector(name); selector != "" {
-			o.add(manager, path+selector, below)
+			claim(o.containers, string(path), manager)
+		}
+
+		if below, ok := appendMember(path, name); ok && o.wanted[string(below)] {
+			o.add(manager, below, in)
+		} else {
+			_ = in.SkipValue()
 		}
 	}
+	_, _ = in.ReadToken()
+}
+
+// appendMember appends the member of a field set with a name such as f:spec to path.
+//
+// ok is false for the elements of lists that a path cannot select: plain values
+// such as finalizers, and those with several keys such as ports. Whoever owns one
+// of them need not have changed the list.
+func appendMember(path []byte, name string) (_ []byte, ok bool) {
+	if field, isField := strings.CutPrefix(name, "f:"); isField {
+		return appendFieldBytes(path, field), true
+	}
+	selector := managedElementSelector(name)
+	return append(path, selector...), selector != ""
 }
 
 // claim records that a manager owns a path, alone or with others.
@@ -68,8 +116,8 @@ func claim(owners map[string]string, path, manager string) {
 	owners[path] = manager
 }
 
-// Of returns the manager that owns the new value of a changed field. It returns
-// "" if nobody or several do, and for a removed field.
+// Of returns the manager that owns the new value of one of the changed fields. It
+// returns "" if nobody or several do, and for a removed field.
 func (o *Owners) Of(c Change) string {
 	if c.Op == Removed {
 		return ""
@@ -80,8 +128,8 @@ func (o *Owners) Of(c Change) string {
 
 	// The field may lie within a value that is owned as a whole, such as an
 	// atomic list.
-	for end := len(c.Path); end > 0; end = strings.LastIndexAny(c.Path[:end], ".[") {
-		if manager, isOwned := o.values[c.Path[:end]]; isOwned {
+	for path := range enclosingPaths(c.Path) {
+		if manager, isOwned := o.values[path]; isOwned {
 			return manager
 		}
 	}

@@ -2,8 +2,8 @@ package diff
 
 import "testing"
 
-func TestOwners_matchThePathsOfCompare(t *testing.T) {
-	var owners Owners
+func exampleOwners(changes ...Change) *Owners {
+	owners := NewOwners(changes)
 	owners.Add("first", []byte(`{"f:labels":{".":{},"f:a":{},"f:shared":{}},"f:atomic":{}}`))
 	owners.Add("second", []byte(`{"f:labels":{"f:b/c.d":{},"f:shared":{}}}`))
 	owners.Add("ready", []byte(`{"f:conditions":{"k:{\"type\":\"Ready\"}":{".":{},"f:status":{}}}}`))
@@ -12,7 +12,10 @@ func TestOwners_matchThePathsOfCompare(t *testing.T) {
 	for _, malformed := range []string{`{`, `[]`, `{}`, `{"k:{":{"f:x":{}}}`} {
 		owners.Add("malformed", []byte(malformed))
 	}
+	return owners
+}
 
+func TestOwners_matchThePathsOfCompare(t *testing.T) {
 	for _, test := range []struct {
 		op         Op
 		path, want string
@@ -33,7 +36,8 @@ func TestOwners_matchThePathsOfCompare(t *testing.T) {
 		{Changed, "finalizers", ""},
 		{Changed, "x", ""},
 	} {
-		if got := owners.Of(Change{Op: test.op, Path: test.path}); got != test.want {
+		change := Change{Op: test.op, Path: test.path}
+		if got := exampleOwners(change).Of(change); got != test.want {
 			t.Errorf("%s, op %d: %q; want %q", test.path, test.op, got, test.want)
 		}
 	}

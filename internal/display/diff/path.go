@@ -14,13 +14,20 @@ import (
 // appendField returns the path of a field of the object at path. It appends
 // .name, or ["name"] if the name needs quotes.
 func appendField(path, name string) string {
+	// Most paths fit into this buffer, which needs no allocation.
+	buffer := make([]byte, 0, 128)
+	return string(appendFieldBytes(append(buffer, path...), name))
+}
+
+// appendFieldBytes is like appendField, but appends to a buffer.
+func appendFieldBytes(path []byte, name string) []byte {
 	if !isPlainName(name) {
-		return path + "[" + strconv.Quote(name) + "]"
+		return append(strconv.AppendQuote(append(path, '['), name), ']')
 	}
-	if path == "" {
-		return name
+	if len(path) > 0 {
+		path = append(path, '.')
 	}
-	return path + "." + name
+	return append(path, name...)
 }
 
 // elementSelector returns the part of a path that selects the list element

@@ -8,10 +8,10 @@ import (
 	"sync"
 )
 
-// Text returns text with the values of the secrets replaced by TextMask. Each
-// secret is a Secret as decoded JSON. If the secrets are too large or have too
-// many parts, or the text is too expensive to search, the whole text is replaced
-// by Withheld.
+// Text returns text with the values of the secrets, and of their annotations,
+// replaced by TextMask. Each secret is a Secret as decoded JSON. If the secrets are
+// too large or have too many parts, or the text is too expensive to search, the
+// whole text is replaced by Withheld.
 //
 // The search is a best effort. It finds values of at least six bytes
 // (shortestLeak), and these parts of them: lines, strings in JSON, the values
@@ -43,15 +43,42 @@ func prepareSearch(secrets []map[string]any) func(text string) string {
 	for _, secret := range secrets {
 		versions = append(versions, copiesInAnnotations(secret)...)
 	}
-	if sizeOfValues(versions) > maxValueBytes {
+	var annotations []string
+	for _, version := range versions {
+		annotations = append(annotations, searchedAnnotations(version)...)
+	}
+	if sizeOfValues(versions, annotations) > maxValueBytes {
 		return withhold
 	}
 
-	var values []string
+	values := annotations
 	for _, version := range versions {
 		values = append(values, encodedAndDecodedValues(version)...)
 	}
 	return patternsOf(values).maskMatches
+}
+
+// searchedAnnotations returns the values of a Secret's annotations, in which a
+// password may have outlasted its rotation.
+//
+// It leaves out what would hide the Secret's own name from every error about it: a
+// value that is just its name or namespace, and the manifest of a Secret. The values
+// in such a manifest are searched for by themselves: see copiesInAnnotations.
+func searchedAnnotations(secret map[string]any) (values []string) {
+	metadata, _ := secret["metadata"].(map[string]any)
+	for _, annotation := range metadataField(secret, "annotations") {
+		value, _ := annotation.(string)
+		isOwnName := value == metadata["name"] || value == metadata["namespace"]
+		if len(value) >= shortestLeak && !isMask(value) && !isOwnName && !isManifestOfSecret(value) {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+func isManifestOfSecret(text string) bool {
+	var manifest struct{ Kind string }
+	return json.Unmarshal([]byte(text), &manifest) == nil && manifest.Kind == "Secret"
 }
 
 // copiesInAnnotations returns the JSON objects in a Secret's annotations. kubectl
@@ -73,8 +100,11 @@ func copiesInAnnotations(secret map[string]any) (copies []map[string]any) {
 const maxValueBytes = 512 << 10
 
 // sizeOfValues returns the total length in bytes of the values of the secrets,
-// as they are written.
-func sizeOfValues(secrets []map[string]any) (size int) {
+// as they are written, and of some annotations.
+func sizeOfValues(secrets []map[string]any, annotations []string) (size int) {
+	for _, annotation := range annotations {
+		size += len(annotation)
+	}
 	for _, secret := range secrets {
 		for _, field := range valueFields {
 			values, _ := secret[field].(map[string]any)

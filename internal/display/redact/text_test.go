@@ -137,3 +137,19 @@ func TestText_countsEarlierValuesTowardsTheSizeLimit(t *testing.T) {
 		t.Errorf("got %q; want %q", got, redact.Withheld)
 	}
 }
+
+func TestText_hidesTheValuesOfAnnotations(t *testing.T) {
+	secret := secretWith("current")
+	secret["metadata"] = map[string]any{"namespace": "payments", "name": "database", "annotations": map[string]any{
+		"example.com/previous":           "rotated-password",
+		"example.com/settings":           `{"login":{"password":"in-a-document"}}`,
+		"meta.helm.sh/release-namespace": "payments",
+		"kubectl.kubernetes.io/last-applied-configuration": `{"apiVersion":"v1","kind":"Secret","type":"Opaque",` +
+			`"metadata":{"name":"database","annotations":{"example.com/previous":"applied-before"}}}`,
+	}}
+
+	got := redact.Text("Opaque Secret payments/database: rotated-password, in-a-document, applied-before", secret)
+	if want := "Opaque Secret payments/database: REDACTED, REDACTED, REDACTED"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}

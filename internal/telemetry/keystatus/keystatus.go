@@ -86,6 +86,8 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 	}
 	if e.Failed != nil {
 		s.Tries = e.Failed.Tries
+		s.NotReady = errors.Is(e.Failed.Err, workqueue.ErrAgain)
+		s.Failing = s.Failing && !s.NotReady
 	}
 	if e.Loop.Rest > 0 {
 		// The item's own writes keep triggering it. Such a loop is reported only
@@ -108,13 +110,9 @@ func describe[T comparable](e *workqueue.Entry[T], workers int) telemetry.KeySta
 		}
 	case e.Waiting:
 		s.State = telemetry.Waiting
-	case e.Failed != nil && e.Failed.Outcome == workqueue.Parked:
-		// A change will end the parking. The queue delays it, because the failed
-		// run may have made that change itself. Until it is due, the item is shown
-		// as parked.
-		s.State = telemetry.Parked
-		s.Since = endOf(e.Failed)
-	case e.Failed != nil && e.Failed.Outcome == workqueue.Retried:
+	case e.Failed != nil:
+		// That includes a parked item with a change, which the queue delays because
+		// the failed run may have made it. It runs again like any retried item.
 		s.State = telemetry.Retrying
 		s.Stack = PanicStack(e.Failed.Err)
 		s.Since = endOf(e.Failed)

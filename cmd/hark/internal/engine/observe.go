@@ -153,7 +153,14 @@ func (v observedEngine) Keys() []telemetry.KeyStatus {
 		s := &keys[i]
 		listed[s.Key] = true
 		box := e.mailboxes.At(controller.Key{Resource: v.resource, Key: s.Key})
-		if box == nil {
+
+		// No change can wake a parked key whose object is gone, and its work has left
+		// the mailbox.
+		isGone := box == nil || (box.present == nil && len(box.removed) == 0)
+		if isGone && s.State == telemetry.Parked {
+			s.State = telemetry.Abandoned
+		}
+		if isGone {
 			continue
 		}
 
@@ -180,7 +187,7 @@ func (v observedEngine) appendAbandoned(
 			listed[f.Key.Key] = true
 			keys = append(keys, telemetry.KeyStatus{
 				Key:   f.Key.Key,
-				State: telemetry.Parked,
+				State: telemetry.Abandoned,
 				Since: f.Parked,
 				Tries: f.Tries,
 				Error: f.Error,

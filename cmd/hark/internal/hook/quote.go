@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gocampus/hark/internal/display/ansi"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/display/shorten"
 )
@@ -32,7 +33,8 @@ func (hide redactor) lastOutput(stderr, stdout []string) string {
 		last = stdout
 	}
 
-	last = strings.Split(hide(strings.Join(last, "\n")), "\n")
+	// A color code within a value, as grep prints one, would keep it from being found.
+	last = strings.Split(hide(ansi.Strip(strings.Join(last, "\n"))), "\n")
 
 	// Drop the oldest lines first, because truncate could cut into the newest.
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
@@ -86,19 +88,23 @@ func (r *Request) secretVersions() []map[string]any {
 	}
 
 	// Values from between two runs occur only in the diffs. They are wrapped to
-	// look like the data of a Secret.
+	// look like the data or the annotations of a Secret.
 	versions := []map[string]any{r.Object, r.Last}
 	for _, c := range r.Causes {
 		if c.Diff == nil {
 			continue
 		}
 		for _, d := range *c.Diff {
+			values := map[string]any{"old": d.Old, "new": d.New}
 			switch {
 			case d.Path == "data": // all values at once
 				versions = append(versions, secretWithData(d.Old), secretWithData(d.New))
 			case strings.HasPrefix(d.Path, "data"): // a single value
-				values := map[string]any{"old": d.Old, "new": d.New}
 				versions = append(versions, secretWithData(values))
+			case d.Path == "metadata.annotations":
+				versions = append(versions, r.secretWithAnnotations(d.Old), r.secretWithAnnotations(d.New))
+			case strings.HasPrefix(d.Path, "metadata.annotations"):
+				versions = append(versions, r.secretWithAnnotations(values))
 			}
 		}
 	}
@@ -107,6 +113,13 @@ func (r *Request) secretVersions() []map[string]any {
 
 // secretWithData returns an object that package redact reads like a Secret.
 func secretWithData(data any) map[string]any { return map[string]any{"data": data} }
+
+// secretWithAnnotations is like secretWithData.
+func (r *Request) secretWithAnnotations(annotations any) map[string]any {
+	return map[string]any{"metadata": map[string]any{
+		"namespace": r.Key.Namespace, "name": r.Key.Name, "annotations": annotations,
+	}}
+}
 
 // redactAnswer removes the values of Secrets from those fields of an answer
 // that an error may quote.

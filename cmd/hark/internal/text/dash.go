@@ -75,6 +75,7 @@ var dashStates = map[string]Message{
 	"outdated":     message("changed since its last run", "运行后有变化"),
 	"terminating":  message("terminating", "删除中"),
 	"elsewhere":    message("not handled here", "非本进程处理"),
+	"not-ready":    message("not ready yet", "尚未就绪"),
 	"abandoned":    message("given up", "已放弃"),
 
 	// The priority class of a queued key.

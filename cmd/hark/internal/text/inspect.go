@@ -222,7 +222,7 @@ var (
 	HeadWaited       = message("WAITED", "等待")
 	HeadRan          = message("RAN", "耗时")
 	HeadWhy          = message("WHY", "原因")
-	DashOmittedRuns  = message("… {runs} more {runs:try|tries}", "……另有 {runs} 次尝试")
+	DashOmittedRuns  = message("… {runs} more {runs:run|runs}", "……另有 {runs} 次运行")
 	DashCauseWasRead = message("{change}, which it reads", "{change}（此 key 读取了它）")
 	DashCauseUnknown = message("not known; before it:", "未知；运行之前：")
 )

@@ -44,6 +44,9 @@ var (
 	AttentionParked = message(
 		"{keys} {keys:key is|keys are} parked, not retried any more",
 		"{keys} 个 key 已搁置，不再重试")
+	AttentionAbandoned = message(
+		"{keys} {keys:key is|keys are} given up, and will not run again",
+		"{keys} 个 key 已放弃，不会再运行")
 	AttentionRetrying = message(
 		"{keys} {keys:key is|keys are} failing and will be retried",
 		"{keys} 个 key 失败，正在重试")
@@ -150,7 +153,10 @@ var (
 
 // If only one key is affected, these replace the headlines that count keys.
 var (
-	OneKeyParked   = message("{key} is parked, not retried any more", "{key} 已搁置，不再重试")
+	OneKeyParked    = message("{key} is parked, not retried any more", "{key} 已搁置，不再重试")
+	OneKeyAbandoned = message(
+		"{key} is given up, and will not run again",
+		"{key} 已放弃，不会再运行")
 	OneKeyRetrying = message("{key} is failing and will be retried", "{key} 失败，正在重试")
 	OneKeyPanics   = message("{key} panics when it runs", "{key} 运行时 panic")
 

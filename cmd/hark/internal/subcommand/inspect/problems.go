@@ -106,6 +106,7 @@ func describeChecks(env *cmdutil.Env, status *dashapi.Status) string {
 var headlines = map[string]text.Message{
 	// Problems.
 	"parked":         text.AttentionParked,
+	"abandoned":      text.AttentionAbandoned,
 	"retrying":       text.AttentionRetrying,
 	"panic":          text.AttentionPanic,
 	"stuck":          text.AttentionStuck,
@@ -140,6 +141,7 @@ var headlines = map[string]text.Message{
 // Attention.Key is set.
 var headlinesOfOneKey = map[string]text.Message{
 	"parked":         text.OneKeyParked,
+	"abandoned":      text.OneKeyAbandoned,
 	"retrying":       text.OneKeyRetrying,
 	"panic":          text.OneKeyPanics,
 	"missing-object": text.OneKeyMissesObject,

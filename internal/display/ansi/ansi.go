@@ -1,0 +1,21 @@
+// Package ansi removes the escape sequences with which programs color their output.
+package ansi
+
+import (
+	"regexp"
+	"strings"
+)
+
+// sequence matches these forms of ECMA-48: a control sequence, such as a color; a
+// command for the operating system, such as a link; and the choice of a character
+// set, which "tput sgr0" prints.
+var sequence = regexp.MustCompile(`\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\a\x1b\n]*(?:\a|\x1b\\)|[()][0-~])`)
+
+// Strip returns text without its escape sequences. It is for legibility, and does not
+// make a text safe for a terminal.
+func Strip(text string) string {
+	if !strings.Contains(text, "\x1b") {
+		return text
+	}
+	return sequence.ReplaceAllLiteralString(text, "")
+}
