@@ -1,14 +1,11 @@
 package apply
 
 import (
-	"encoding/json"
-	"errors"
 	"maps"
 	"reflect"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/view"
@@ -17,21 +14,6 @@ import (
 )
 
 // This package handles objects as trees of JSON values, like those of an Unstructured.
-
-// fieldsOf returns the JSON of a value as a new tree, in which integers are exact.
-func fieldsOf(value any) (fields map[string]any, err error) {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return nil, err
-	}
-	if err := utiljson.Unmarshal(text, &fields); err != nil {
-		return nil, err
-	}
-	if fields == nil {
-		return nil, errors.New("the argument is nil")
-	}
-	return fields, nil
-}
 
 var (
 	unstructuredType = reflect.TypeFor[unstructured.Unstructured]()
@@ -58,11 +40,22 @@ func fieldsAs(kind kube.Kind, object *wire.Object, goType reflect.Type) (map[str
 		}
 	}
 
-	fields, err := fieldsOf(typed)
+	fields, err := takeFields(typed)
 	delete(fields, "apiVersion")
 	delete(fields, "kind")
 	visitMaps(fields["metadata"], func(metadata map[string]any) { delete(metadata, "managedFields") })
 	return fields, err
+}
+
+// takeFields is like fieldsOf for a decoded object that the caller no longer needs.
+func takeFields(typed any) (map[string]any, error) {
+	if untyped, ok := typed.(*unstructured.Unstructured); ok {
+		return untyped.Object, nil
+	}
+	if metadata, ok := typed.(metav1.Object); ok {
+		metadata.SetManagedFields(nil) // converting them would take the most time
+	}
+	return fieldsOf(typed)
 }
 
 // protobufMessage is a pointer to a built-in type.

@@ -9,9 +9,11 @@ import (
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
+	"github.com/gocampus/hark/internal/encoding/view"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -22,22 +24,17 @@ type Status struct {
 	Key watch.Key
 
 	kind   kube.Kind
-	goType reflect.Type
-	object *unstructured.Unstructured
+	object metav1.Object
+	goType reflect.Type // to which object points
+	status any          // the tree of its status
 }
 
-// NewStatus takes the content of an object, to which typed points. The object must
-// have been read from the cache or the server.
-func NewStatus(typed any, kind kube.Kind) (*Status, error) {
-	fields, err := fieldsOf(typed)
-	if err != nil {
-		return nil, err
+// NewStatus takes an object that has been read from the cache or the server. The object
+// must not change while the result is in use.
+func NewStatus(object metav1.Object, kind kube.Kind) (*Status, error) {
+	if isNil(object) {
+		return nil, errors.New("the argument is nil")
 	}
-	object := &unstructured.Unstructured{Object: fields}
-	object.SetGroupVersionKind(kind.GVK)
-
-	// The server keeps the managedFields if a request has none.
-	object.SetManagedFields(nil)
 
 	// These two keep the server from writing to a newer object of the same name, and
 	// from overwriting another writer's conditions.
@@ -45,20 +42,64 @@ func NewStatus(typed any, kind kube.Kind) (*Status, error) {
 		return nil, errors.New("the object has no uid or no resourceVersion: pass the one that Reconcile has got")
 	}
 
-	key := watch.Key{Namespace: object.GetNamespace(), Name: object.GetName()}
-	return &Status{Key: key, kind: kind, goType: reflect.TypeOf(typed).Elem(), object: object}, nil
+	status, err := statusOf(object)
+	return &Status{
+		Key:    watch.Key{Namespace: object.GetNamespace(), Name: object.GetName()},
+		kind:   kind,
+		object: object,
+		goType: reflect.TypeOf(object).Elem(),
+		status: status,
+	}, err
 }
 
-// IsStoredIn reports whether a cached object is the same object, and has the same status.
-func (s *Status) IsStoredIn(cached *wire.Object) bool {
+// statusOf returns the tree of the status of an object, to which it gets a pointer. Where
+// it can, it does not look at the spec, which may be large.
+func statusOf(object any) (any, error) {
+	if untyped, ok := object.(*unstructured.Unstructured); ok {
+		return treeOf(reflect.ValueOf(untyped.Object["status"]), 0)
+	}
+
+	v := reflect.ValueOf(object).Elem()
+	plan := planOf(v.Type())
+	if !plan.isPlain {
+		fields, err := fieldsOf(object)
+		return fields["status"], err
+	}
+	for _, field := range plan.fields {
+		if field.name == "status" && !field.omits(v.FieldByIndex(field.index)) {
+			return treeOf(v.FieldByIndex(field.index), 0)
+		}
+	}
+	return nil, nil
+}
+
+// statusMask selects the status of an object in JSON.
+var statusMask = func() *wire.Mask {
+	mask := wire.NewMask()
+	for _, name := range []string{"apiVersion", "kind", "status"} {
+		mask.KeepJSON(name)
+	}
+	return mask
+}()
+
+// isStoredIn reports whether a cached object is the same object, and has the same status.
+func (s *Status) isStoredIn(cached *wire.Object) bool {
 	if cached.UID() != string(s.object.GetUID()) {
 		return false
 	}
-	want, _ := s.object.Object["status"].(map[string]any)
+
+	// A type that decodes itself may need all fields.
+	_, decodesItself := s.object.(json.Unmarshaler)
+	if cached.Encoding() == wire.JSON && (!decodesItself || s.goType == unstructuredType) {
+		var err error
+		if cached, err = cached.Masked(statusMask); err != nil {
+			return false
+		}
+	}
 
 	// A custom resource may lack its status, or some fields of it. Once it is decoded,
 	// they look just like zero values, but kubectl and other readers see the difference.
-	if len(want) > 0 && cached.Encoding() == wire.JSON {
+	if want, _ := s.status.(map[string]any); len(want) > 0 && cached.Encoding() == wire.JSON {
 		untyped, err := codec.As[struct {
 			Status any `json:"status"`
 		}](cached)
@@ -73,8 +114,8 @@ func (s *Status) IsStoredIn(cached *wire.Object) bool {
 	if err := codec.Decode(s.kind.GVK, cached, typed); err != nil {
 		return false
 	}
-	fields, err := fieldsOf(typed)
-	return err == nil && reflect.DeepEqual(fields["status"], s.object.Object["status"])
+	stored, err := statusOf(typed)
+	return err == nil && reflect.DeepEqual(stored, s.status)
 }
 
 // hasFields reports whether stored has a value wherever want has one, at any depth.
@@ -100,18 +141,55 @@ func hasFields(stored, want any) bool {
 }
 
 // UpdateStatus replaces the status of exactly the version of the object that s was
-// made from, and returns the result.
-func (c *Client) UpdateStatus(ctx context.Context, s *Status, manager string) (*wire.Object, error) {
-	body, err := json.Marshal(s.object.Object)
+// made from, and returns the result. cached is the object in the cache, or nil.
+func (c *Client) UpdateStatus(ctx context.Context, s *Status, manager string, cached *wire.Object) (*wire.Object, error) {
+	at := endpoint{client: c, kind: s.kind, key: s.Key}
+	fields, err := fieldsOf(s.object)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.addUnknownFields(ctx, at, fields, cached); err != nil {
+		return nil, err
+	}
+	object := &unstructured.Unstructured{Object: fields}
+	object.SetGroupVersionKind(s.kind.GVK)
 
-	request := endpoint{kind: s.kind, key: s.Key}.locate(c.rest.Put()).SubResource("status")
-	request.SetHeader("Content-Type", wire.ContentTypeJSON)
+	// The server keeps the managedFields if a request has none.
+	object.SetManagedFields(nil)
+
+	body, err := json.Marshal(object.Object)
+	if err != nil {
+		return nil, err
+	}
+	request := at.locate(c.rest.Put()).SubResource("status").SetHeader("Content-Type", wire.ContentTypeJSON)
 	updated, err := send(ctx, request.Param("fieldManager", manager).Body(body))
 	if apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("the object is deleted, or its CRD lacks subresources.status: %w", err)
 	}
 	return updated, err
+}
+
+// addUnknownFields gives the body of a request the stored values of all top-level fields
+// beside the metadata, the spec and the status, because the Go type of a custom resource
+// may lack them. The server would keep their values, but would take them from their owners.
+func (s *Status) addUnknownFields(ctx context.Context, at endpoint, body map[string]any, stored *wire.Object) error {
+	if s.goType == unstructuredType || view.HasOwnUnmarshal(s.goType) {
+		return nil
+	}
+
+	// A newer state needs no care, because the request then fails.
+	if stored == nil || stored.Version().Older(wire.ParseVersion(s.object.GetResourceVersion())) {
+		var err error
+		if stored, err = at.fetch(ctx, wholeObject); err != nil || stored == nil {
+			return err
+		}
+	}
+
+	fields, err := fieldsAs(s.kind, stored, unstructuredType)
+	for name, field := range fields {
+		if name != "metadata" && name != "spec" && name != "status" {
+			body[name] = field
+		}
+	}
+	return err
 }

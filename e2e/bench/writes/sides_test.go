@@ -132,13 +132,7 @@ func (p patcher) Reconcile(ctx context.Context, owner *corev1.ConfigMap) (ctrl.R
 
 	d := &appsv1.Deployment{ObjectMeta: name}
 	_, deploymentErr := controllerutil.CreateOrPatch(ctx, p.client, d, func() error {
-		d.Spec.Replicas = new(int32(2))
-		d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labelsOf(owner)}
-		d.Spec.Template.Labels = labelsOf(owner)
-		if len(d.Spec.Template.Spec.Containers) == 0 {
-			d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "server"}}
-		}
-		d.Spec.Template.Spec.Containers[0].Image = p.work.image
+		setDeployment(d, owner, p.work.image)
 		return controllerutil.SetControllerReference(owner, d, p.client.Scheme())
 	})
 
@@ -154,4 +148,14 @@ func (p patcher) Reconcile(ctx context.Context, owner *corev1.ConfigMap) (ctrl.R
 
 	err := errors.Join(deploymentErr, serviceErr)
 	return ctrl.Result{RequeueAfter: p.work.record(owner.Name, err)}, err
+}
+
+func setDeployment(d *appsv1.Deployment, owner *corev1.ConfigMap, image string) {
+	d.Spec.Replicas = new(int32(2))
+	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: labelsOf(owner)}
+	d.Spec.Template.Labels = labelsOf(owner)
+	if len(d.Spec.Template.Spec.Containers) == 0 {
+		d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "server"}}
+	}
+	d.Spec.Template.Spec.Containers[0].Image = image
 }
