@@ -40,20 +40,24 @@ func fieldsAs(kind kube.Kind, object *wire.Object, goType reflect.Type) (map[str
 		}
 	}
 
-	fields, err := takeFields(typed)
+	fields, err := contentOf(typed)
 	delete(fields, "apiVersion")
 	delete(fields, "kind")
 	visitMaps(fields["metadata"], func(metadata map[string]any) { delete(metadata, "managedFields") })
 	return fields, err
 }
 
-// takeFields is like fieldsOf for a decoded object that the caller no longer needs.
-func takeFields(typed any) (map[string]any, error) {
+// contentOf is like fieldsOf for a decoded object. The result may share memory with it,
+// and may lack managedFields.
+func contentOf(typed any) (map[string]any, error) {
 	if untyped, ok := typed.(*unstructured.Unstructured); ok {
 		return untyped.Object, nil
 	}
+
+	// Converting managedFields would take the most time.
 	if metadata, ok := typed.(metav1.Object); ok {
-		metadata.SetManagedFields(nil) // converting them would take the most time
+		defer metadata.SetManagedFields(metadata.GetManagedFields())
+		metadata.SetManagedFields(nil)
 	}
 	return fieldsOf(typed)
 }

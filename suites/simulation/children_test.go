@@ -1,9 +1,12 @@
 package simulation
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -11,10 +14,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 
@@ -27,12 +32,18 @@ import (
 
 // Here a controller of Pods applies a ConfigMap with the annotations of each, and
 // writes the outcome into its status. Other writers change, release, replace and
-// delete both, while watches are late, responses get lost and the process restarts.
+// delete both, and rotate a password that it carries over. It also keeps a second child
+// while the Pod has the annotation y, and prunes it otherwise. All that happens
+// while watches are late, responses get lost and the process restarts.
 func TestWrites_repairOnlyWhatTheirOwnerControls(t *testing.T) {
 	runSmallSimulation(t, *seeds/2, "Apply or UpdateStatus is wrong", func(t *testing.T, r random) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})
 		o := &operator{t: t, random: r, server: server, fieldManager: pick(r, "", "operator")}
 		o.selector = pick(r, "", "child")
+		o.findChild = pick(r, nil, getChild, listChild)
+		o.adopts = r.oneIn(2)
+		o.hasWebhook = r.oneIn(3)
+		o.changed = map[string]time.Time{}
 		o.start()
 		defer func() { o.stop() }()
 
@@ -53,7 +64,7 @@ var operatorActions = []func(o *operator, name string){
 	(*operator).editParent, (*operator).editParent, (*operator).editParent, (*operator).editParent,
 	(*operator).replaceParent, (*operator).editStatus,
 	(*operator).editChild, (*operator).editChild, (*operator).releaseChild, (*operator).replaceChild,
-	(*operator).deleteChild, (*operator).deleteChild,
+	(*operator).deleteChild, (*operator).deleteChild, (*operator).rotatePassword, (*operator).unlabelChild,
 	(*operator).delayEvents, (*operator).delayEvents, (*operator).loseResponse, (*operator).cutOff,
 	(*operator).restart,
 }
@@ -68,6 +79,12 @@ type operator struct {
 	server       *harktest.Server
 	fieldManager string
 	selector     string // of the children; no stranger matches it
+	adopts       bool
+	hasWebhook   bool // which changes an annotation of the configuration in each apply
+
+	// findChild is how a reconcile looks for its child's password. It is nil without one.
+	findChild func(context.Context, *hark.Cache, *corev1.Pod) (*corev1.ConfigMap, error)
+	serial    atomic.Int64 // makes passwords and stamps unique
 
 	// These belong to the running process.
 	link *link
@@ -77,6 +94,7 @@ type operator struct {
 	mu            sync.Mutex
 	writes        int
 	losesResponse bool
+	changed       map[string]time.Time // when each parent was last edited
 }
 
 func (o *operator) start() {
@@ -87,11 +105,15 @@ func (o *operator) start() {
 	client, err := kube.New(config, kube.Options{})
 	rig.Must(o.t, err)
 
+	children := hark.Owns[corev1.ConfigMap]().WithLabelSelector(o.selector)
+	if o.adopts {
+		children = children.Adopt()
+	}
 	m := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	c := hark.New(m, hark.Options[corev1.Pod]{
 		FieldManager: o.fieldManager,
-		Watches:      []hark.Watch{hark.Owns[corev1.ConfigMap]().WithLabelSelector(o.selector)},
-		Reconcile:    reconcilePod,
+		Watches:      []hark.Watch{children},
+		Reconcile:    o.reconcile,
 	})
 
 	ctx, cancel := context.WithCancel(context.Background())
@@ -103,19 +125,87 @@ func (o *operator) start() {
 	}
 }
 
-// reconcilePod does not fail if it is refused, so only an event can make it run again.
-func reconcilePod(ctx context.Context, c *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
+// extraSuffix ends the name of a parent's second child.
+const extraSuffix = "-extra"
+
+func wantsExtra(pod *corev1.Pod) bool { return pod.Annotations["y"] != "" }
+
+// reconcile does not fail if it is refused, so only an event can make it run again.
+func (o *operator) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
 	if pod == nil {
 		return hark.Result{}, nil
 	}
 
-	child := applycore.ConfigMap(k.Name, "").WithLabels(map[string]string{"child": ""}).WithData(pod.Annotations)
+	child := newChild(k.Name).WithData(pod.Annotations)
+	if o.hasWebhook {
+		child.WithAnnotations(map[string]string{"stamp": unstamped})
+	}
+	if o.findChild != nil {
+		old, err := o.findChild(ctx, c, pod)
+		if err != nil {
+			return hark.Result{}, err
+		}
+		child.WithData(map[string]string{"password": cmp.Or(old.Data["password"], o.unique())})
+	}
+	if err := keepExtra(ctx, c, pod); err != nil {
+		return hark.Result{}, err
+	}
+
 	_, err := hark.Apply[corev1.ConfigMap](ctx, c, child)
 	if err != nil && !errors.Is(err, hark.ErrNotOwned) {
 		return hark.Result{}, err
 	}
 	pod.Status.Message = messageFor(pod, err == nil)
 	return hark.Result{}, hark.UpdateStatus(ctx, c, pod)
+}
+
+func newChild(name string) *applycore.ConfigMapApplyConfiguration {
+	return applycore.ConfigMap(name, "").WithLabels(map[string]string{"child": ""})
+}
+
+// extraName has the UID, because nothing collects the children of an earlier parent.
+func extraName(pod *corev1.Pod) string { return pod.Name + extraSuffix + string(pod.UID) }
+
+func keepExtra(ctx context.Context, c *hark.Cache, pod *corev1.Pod) error {
+	if wantsExtra(pod) {
+		return rig.ErrorOf(hark.Apply[corev1.ConfigMap](ctx, c, newChild(extraName(pod))))
+	}
+	return hark.Prune[corev1.ConfigMap](ctx, c, pod.Name)
+}
+
+// getChild and listChild return an empty child if they find none.
+
+func getChild(ctx context.Context, c *hark.Cache, pod *corev1.Pod) (*corev1.ConfigMap, error) {
+	child, err := hark.Get[corev1.ConfigMap](ctx, c, hark.Key{Namespace: pod.Namespace, Name: pod.Name})
+	if apierrors.IsNotFound(err) {
+		return &corev1.ConfigMap{}, nil
+	}
+	return child, err
+}
+
+func listChild(ctx context.Context, c *hark.Cache, pod *corev1.Pod) (*corev1.ConfigMap, error) {
+	children, err := hark.List[corev1.ConfigMap](ctx, c, hark.ControlledBy(pod))
+	if len(children) == 0 || children[0].Name != pod.Name {
+		return &corev1.ConfigMap{}, err
+	}
+	return children[0], err
+}
+
+func (o *operator) unique() string { return fmt.Sprint(o.serial.Add(1)) }
+
+// unstamped is the value that the webhook replaces.
+const unstamped = "unstamped"
+
+// admit returns a request as the webhook passes it on.
+func (o *operator) admit(request *http.Request) *http.Request {
+	body, err := io.ReadAll(request.Body)
+	rig.Must(o.t, errors.Join(err, request.Body.Close()))
+	body = bytes.ReplaceAll(body, []byte(unstamped), []byte(o.unique()))
+
+	admitted := request.Clone(context.Background())
+	admitted.Body = io.NopCloser(bytes.NewReader(body))
+	admitted.ContentLength = int64(len(body))
+	return admitted
 }
 
 func messageFor(pod *corev1.Pod, hasChild bool) string {
@@ -139,13 +229,27 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	name := path.Base(strings.TrimSuffix(request.URL.Path, "/status"))
+	name, _, isExtra := strings.Cut(path.Base(strings.TrimSuffix(request.URL.Path, "/status")), extraSuffix)
 	oldParent, oldChild := o.stored(name)
-	response, err := next.RoundTrip(request.WithContext(context.Background()))
+	response, err := next.RoundTrip(o.admit(request))
 	parent, child := o.stored(name)
 
+	// No request can exclude a change of the parent at the same moment.
+	isParentSettled := time.Since(o.changed[name]) > 50*time.Millisecond
+
 	if oldChild.UID != "" && controllerOf(oldChild) != controllerOf(child) {
-		o.t.Errorf("%s was adopted: its controller was %q, and is %q", name, controllerOf(oldChild), controllerOf(child))
+		_, hasLabel := oldChild.Labels["child"]
+		isForParent := controllerOf(child) == string(parent.UID) || !isParentSettled
+		if !o.adopts || controllerOf(oldChild) != "" || !hasLabel || !isForParent {
+			o.t.Errorf("%s was adopted: its controller was %q, and is %q", name, controllerOf(oldChild), controllerOf(child))
+		}
+	}
+	if old := oldChild.Data["password"]; old != "" && child.Data["password"] != old && o.findChild != nil {
+		o.t.Errorf("%s has lost its password", name)
+	}
+	isPresentExtra := isExtra && strings.HasSuffix(request.URL.Path, extraName(parent))
+	if request.Method == http.MethodDelete && isParentSettled && (!isPresentExtra || wantsExtra(parent)) {
+		o.t.Errorf("%s was pruned, although its parent does not ask for that", request.URL.Path)
 	}
 	if parent.Status.Message != "" && !strings.HasPrefix(parent.Status.Message, string(parent.UID)) {
 		o.t.Errorf("%s with the UID %s has got the status %q", name, parent.UID, parent.Status.Message)
@@ -188,24 +292,40 @@ func (o *operator) checkAtRest() {
 		}
 		if hasChild {
 			o.checkChild(parent, child)
+		} else if _, hasLabel := child.Labels["child"]; o.adopts && hasLabel && controllerOf(child) == "" {
+			o.t.Errorf("%s is not adopted", name)
+		}
+
+		extra := &corev1.ConfigMap{Namespace: "default", Name: extraName(parent)}
+		if exists := o.server.Get(o.t.Context(), extra) == nil; exists != wantsExtra(parent) {
+			o.t.Errorf("the second child of %s exists: %v; want %v", name, exists, !exists)
 		}
 	}
 
-	o.mu.Lock()
-	o.writes = 0
-	o.mu.Unlock()
+	// A new process does not know yet what the webhook makes of a configuration.
+	allowed := 0
+	if o.hasWebhook {
+		allowed = len(operatorNames)
+	}
+	o.takeWrites()
 	o.restart("")
 	time.Sleep(time.Minute)
-
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.writes > 0 {
-		o.t.Errorf("a restart at rest has sent %d writes", o.writes)
+	if writes := o.takeWrites(); writes > allowed {
+		o.t.Errorf("a restart at rest has sent %d writes", writes)
 	}
 }
 
+// takeWrites returns the number of writes since its last call.
+func (o *operator) takeWrites() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	writes := o.writes
+	o.writes = 0
+	return writes
+}
+
 func (o *operator) checkChild(parent *corev1.Pod, child *corev1.ConfigMap) {
-	maps.DeleteFunc(child.Data, func(_, value string) bool { return value == foreign })
+	maps.DeleteFunc(child.Data, func(key, value string) bool { return key == "password" || value == foreign })
 	if !maps.Equal(child.Data, parent.Annotations) {
 		o.t.Errorf("the child %s has %v; want %v", child.Name, child.Data, parent.Annotations)
 	}
@@ -252,6 +372,7 @@ func (o *operator) withOneChange(fields map[string]string, value string) map[str
 
 func (o *operator) editParent(name string) {
 	o.change(name, "edit the parent", func(ctx context.Context, parent *corev1.Pod, _ *corev1.ConfigMap) error {
+		o.changed[name] = time.Now()
 		parent.Annotations = o.withOneChange(parent.Annotations, pick(o.random, "1", "2"))
 		if parent.UID == "" {
 			return o.server.Create(ctx, parent)
@@ -265,6 +386,7 @@ func (o *operator) replaceParent(name string) {
 		if parent.UID == "" {
 			return nil
 		}
+		o.changed[name] = time.Now()
 		return o.server.Delete(ctx, parent)
 	})
 	o.editParent(name)
@@ -284,6 +406,18 @@ func (o *operator) editChild(name string) {
 	o.changeChild(name, "edit the child", func(child *corev1.ConfigMap) {
 		child.Data = o.withOneChange(child.Data, foreign)
 	})
+}
+
+func (o *operator) rotatePassword(name string) {
+	o.changeChild(name, "rotate the password", func(child *corev1.ConfigMap) {
+		if child.Data["password"] != "" {
+			child.Data["password"] = o.unique()
+		}
+	})
+}
+
+func (o *operator) unlabelChild(name string) {
+	o.changeChild(name, "remove the label", func(child *corev1.ConfigMap) { child.Labels = nil })
 }
 
 func (o *operator) releaseChild(name string) {

@@ -102,10 +102,12 @@
 // A second, smaller random test has lists that stay slow to the end, and demands
 // that the replicas stop moving their Leases and do the work (slowlists_test.go).
 //
-// A third one runs a controller that writes with Apply and UpdateStatus
-// (children_test.go). It demands that no write adopts an object, reaches a newer
-// object of the same name or undoes another writer's status, that all drift is
-// repaired at rest, and that a restart then sends no write.
+// A third one runs a controller that writes with Apply, Prune and UpdateStatus
+// (children_test.go). It demands that no write overwrites a password, reaches a newer
+// object of the same name or undoes another writer's status, and that an object is
+// adopted or pruned only if the server's parent asks for it. At rest, all drift is
+// repaired, even behind a webhook that stamps each apply, and a restart sends no write
+// that the webhook does not cause.
 //
 // A seed does not fix the order of goroutines, or the jitter of backoffs. So
 // SEED runs its seed up to 20 times, until it fails.

@@ -163,7 +163,12 @@ func (c *comparison) step() {
 
 	config := c.configOf(c.choices)
 	before := c.read()
-	isApplied := before != nil && config.IsApplied(manager, before, c.template.goType)
+	isApplied := false
+	if before != nil {
+		typed := reflect.New(c.template.goType).Interface()
+		rig.Must(c.t, codec.Decode(c.kind.GVK, before, typed))
+		isApplied = config.IsApplied(manager, before, typed)
+	}
 
 	err := c.patch(types.ApplyPatchType, manager, config)
 	old, after := c.decode(before), c.decode(c.read())

@@ -1,0 +1,117 @@
+package apply_test
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// testPruning runs a test whose controller keeps a Secret for each key of its parent. It
+// applies only those that are missing.
+func testPruning(t *testing.T, test func(*family)) {
+	for _, dropsManagedFields := range []bool{false, true} {
+		testFamily(t, func(f *family) {
+			f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+				for name := range parent.Data {
+					if _, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "default", Name: name}); err == nil {
+						continue
+					}
+					if _, err := hark.Apply[corev1.Secret](ctx, c, applycore.Secret(name, "")); err != nil {
+						return err
+					}
+				}
+				return hark.Prune[corev1.Secret](ctx, c, append(slices.Collect(maps.Keys(parent.Data)), "default/x")...)
+			})
+			f.startWith(hark.ManagerOptions{Cache: hark.CacheOptions{DropManagedFields: dropsManagedFields}})
+			test(f)
+		})
+	}
+}
+
+func (f *family) wantSecrets(want ...string) {
+	f.t.Helper()
+	list, err := f.Clientset().CoreV1().Secrets("default").List(f.t.Context(), metav1.ListOptions{})
+	rig.Must(f.t, err)
+	var names []string
+	for _, secret := range list.Items {
+		names = append(names, secret.Name)
+	}
+	rig.WantEqual(f.t, names, want)
+}
+
+func TestPrune_deletesOnlyTheAppliedChildrenThatAreNotNamed(t *testing.T) {
+	testPruning(t, func(f *family) {
+		created := rig.Secret("default", "created", "")
+		created.OwnerReferences = []metav1.OwnerReference{
+			*metav1.NewControllerRef(f.parent, corev1.SchemeGroupVersion.WithKind("ConfigMap")),
+		}
+		rig.Must(f.t, f.Create(f.t.Context(), created))
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ConfigMap("b", "sibling", "")))
+		rig.Settle(time.Second)
+		f.wantSecrets("created", "sibling", "x", "y")
+
+		f.change(f.parent, func() { f.parent.Data = nil })
+		rig.Must(f.t, *f.failure.Load())
+		f.wantSecrets("created", "sibling", "x")
+	})
+}
+
+func TestPrune_sendsNothingIfAllChildrenAreWanted(t *testing.T) {
+	testPruning(t, func(f *family) {
+		all := func(harktest.Request) bool { return true }
+		before := rig.CountRequests(f.Rig, all)
+		f.change(f.parent, func() { f.parent.Data["x"] = "3" })
+		rig.WantEqual(f.t, rig.CountRequests(f.Rig, all), before)
+	})
+}
+
+func TestPrune_leavesAChildThatTheServersOwnerWantsAgain(t *testing.T) {
+	testPruning(t, func(f *family) {
+		f.Inject(harktest.Fault{Resource: "configmaps", EventDelay: 10 * time.Second})
+		f.change(f.parent, func() { delete(f.parent.Data, "y") })
+		rig.Settle(5 * time.Second)
+		f.change(f.parent, func() { f.parent.Data["y"] = "2" })
+		rig.Settle(5 * time.Second)
+		f.wantConflict()
+		f.wantSecrets("x", "y")
+	})
+}
+
+func TestPrune_leavesAChildThatWasReleasedBehindALateWatch(t *testing.T) {
+	testPruning(t, func(f *family) {
+		f.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Minute})
+		child := &corev1.Secret{Namespace: "default", Name: "y"}
+		f.change(child, func() { child.OwnerReferences = nil })
+		f.change(f.parent, func() { delete(f.parent.Data, "y") })
+		f.wantConflict()
+
+		rig.Settle(2 * time.Minute)
+		rig.Must(f.t, *f.failure.Load())
+		f.wantSecrets("x", "y")
+	})
+}
+
+func TestPrune_doesNothingForATerminatingOwner(t *testing.T) {
+	testPruning(t, func(f *family) {
+		// At first the cache shows only the change, and then the deletion too.
+		f.Inject(harktest.Fault{Resource: "configmaps", EventDelay: 10 * time.Second})
+		f.change(f.parent, func() {
+			f.parent.Data = nil
+			f.parent.Finalizers = []string{"a.io/a"}
+		})
+		rig.Must(f.t, f.Delete(f.t.Context(), f.parent))
+		rig.Settle(time.Minute)
+		rig.Must(f.t, *f.failure.Load())
+		f.wantSecrets("x", "y")
+	})
+}
