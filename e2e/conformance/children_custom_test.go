@@ -1,0 +1,231 @@
+package conformance
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	admissionv1 "k8s.io/api/admission/v1"
+	registrationv1 "k8s.io/api/admissionregistration/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// These tests need a CRD, a webhook, or details of a real server's deletion.
+
+// newCustomHousehold returns a household whose child has a CRD of its own.
+func newCustomHousehold(t *testing.T, config *rest.Config, properties string) *household {
+	h := newHousehold(t, config, strings.ToLower(rand.Text())+".example.com/v1 Thing")
+	h.define(properties)
+	return h
+}
+
+// define creates or changes the CRD, and waits until the server uses its new schema.
+func (h *household) define(properties string) {
+	marker := "m" + strings.ToLower(rand.Text())
+	var definition unstructured.Unstructured
+	rig.Must(h.t, yaml.Unmarshal(fmt.Appendf(nil, `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: things.%[1]s}
+spec:
+  group: %[1]s
+  names: {kind: Thing, plural: things}
+  scope: Namespaced
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema:
+      openAPIV3Schema: {type: object, properties: {%s: {type: string}, %s}}
+`, h.kind.GroupVersionKind().Group, marker, strings.Join(strings.Fields(properties), " ")), &definition))
+	rig.Must(h.t, h.admin.Apply(h.t.Context(), client.ApplyConfigurationFromUnstructured(&definition)))
+
+	rig.Must(h.t, eventually(h.t, func() bool {
+		probe := h.manifest(marker + ": a")
+		probe.SetName("probe")
+		return h.admin.Create(h.t.Context(), probe, client.DryRunAll) == nil && probe.Object[marker] != nil
+	}))
+}
+
+// onBothCustom is like onBoth, for a kind with a CRD.
+func onBothCustom(t *testing.T, config *rest.Config, name, properties string, test func(*childOperator)) {
+	t.Run(name+"/CreateOrUpdate", func(t *testing.T) { test(newCustomHousehold(t, config, properties).onPeer()) })
+	t.Run(name+"/Apply", func(t *testing.T) { test(newCustomHousehold(t, config, properties).onHark()) })
+}
+
+func TestChild_losesAnItemOfAListThatHasCeasedToBeAtomic(t *testing.T) {
+	config := realConfig(t)
+	const (
+		items = `type: array, items: {type: object, required: [name],
+			properties: {name: {type: string}, role: {type: string}}}`
+		texts = "type: array, items: {type: string}"
+		asMap = ", x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [name]"
+		asSet = ", x-kubernetes-list-type: set"
+	)
+	specWith := func(list string) string { return "spec: {type: object, properties: {users: {" + list + "}}}" }
+
+	for _, c := range []struct{ name, atomic, granular, before, after string }{
+		{"a map", items, items + asMap, `[{"name":"a","role":"admin"},{"name":"b"}]`, `[{"name":"a"},{"name":"c"}]`},
+		{"a set", texts, texts + asSet, `["a","b"]`, `["a"]`},
+		{"the last item", texts, texts + asSet, `["a"]`, `[]`},
+	} {
+		onBothCustom(t, config, c.name, specWith(c.atomic), func(o *childOperator) {
+			o.write("spec: {users: " + c.before + "}")
+			o.define(specWith(c.granular))
+			o.write("spec: {users: " + c.after + "}")
+			o.want("{.spec.users[*]}", itemsOf(o.t, c.after))
+			o.wantSettled("spec: {users: " + c.after + "}")
+		})
+	}
+}
+
+// itemsOf returns the items of a list in JSON, as a JSONPath template prints them.
+func itemsOf(t *testing.T, list string) string {
+	var items []json.RawMessage
+	rig.Must(t, json.Unmarshal([]byte(list), &items))
+	var texts []string
+	for _, item := range items {
+		texts = append(texts, strings.Trim(string(item), `"`))
+	}
+	return strings.Join(texts, " ")
+}
+
+func TestApply_repairsWhatARuleOfTheCRDRefuses(t *testing.T) {
+	h := newCustomHousehold(t, realConfig(t), `spec: {type: object, required: [size],
+		x-kubernetes-validations: [{rule: "!has(self.password) || !has(self.secretName)"}],
+		properties: {size: {type: integer}, note: {type: string}, password: {type: string}, secretName: {type: string},
+			listeners: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [port, scheme],
+				items: {type: object, required: [port], properties: {
+					port: {type: integer}, scheme: {type: string, default: http}, note: {type: string}}}}}}`)
+	h.onPeer().write("spec: {size: 1}")
+
+	const text = "spec: {secretName: s, listeners: [{port: 80}]}"
+	o := h.onHark()
+	o.write(text)
+	h.edit("spec: {secretName: null, password: p, note: a, listeners: [{port: 80, note: b}]}")
+	o.write(text)
+	h.want("{.spec}", `{"listeners":[{"note":"b","port":80,"scheme":"http"}],"note":"a","secretName":"s","size":1}`)
+	o.wantSettled(text)
+}
+
+// thingWithoutData lacks a top-level field of its kind.
+type thingWithoutData struct {
+	metav1.ObjectMeta `json:"metadata"`
+	Status            struct {
+		Ready bool `json:"ready"`
+	} `json:"status"`
+}
+
+func TestUpdateStatus_leavesTheOwnersOfAFieldThatTheGoTypeLacks(t *testing.T) {
+	h := newCustomHousehold(t, realConfig(t), `data: {type: object, additionalProperties: {type: string}},
+		status: {type: object, properties: {ready: {type: boolean}}}`)
+	o := h.onHark()
+	o.write("data: {a: x, b: x}")
+
+	rig.Must(t, onHarkAs[thingWithoutData](h).inReconcile(func(ctx context.Context, c *hark.Cache) error {
+		thing, err := hark.Get[thingWithoutData](ctx, c, hark.Key{Namespace: h.owner.Namespace, Name: "child"})
+		if err != nil {
+			return err
+		}
+		thing.Status.Ready = true
+		return hark.UpdateStatus(ctx, c, thing)
+	}))
+
+	o.write("data: {a: x}")
+	h.want("{.data} {.status}", `{"a":"x"} {"ready":true}`)
+}
+
+// installStamper installs a webhook that writes a new annotation into the pod template
+// of each Deployment that is written in the namespace, and changes its image.
+func (h *household) installStamper() {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var review admissionv1.AdmissionReview
+		if err := json.NewDecoder(r.Body).Decode(&review); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		review.Response = &admissionv1.AdmissionResponse{
+			UID: review.Request.UID, Allowed: true, PatchType: new(admissionv1.PatchTypeJSONPatch),
+			Patch: fmt.Appendf(nil, `[{"op":"add","path":"/spec/template/metadata/annotations","value":{"stamp":%q}},
+				{"op":"add","path":"%s/image","value":"mirror/web"}]`, rand.Text(), inContainer),
+		}
+		_ = json.NewEncoder(w).Encode(review) // the server reports a broken response
+	}))
+	h.t.Cleanup(server.Close)
+
+	webhook := &registrationv1.MutatingWebhookConfiguration{Name: h.owner.Namespace}
+	webhook.Webhooks = []registrationv1.MutatingWebhook{{
+		Name: "stamp.example.com", AdmissionReviewVersions: []string{"v1"},
+		SideEffects: new(registrationv1.SideEffectClassNone),
+		ClientConfig: registrationv1.WebhookClientConfig{
+			URL:      &server.URL,
+			CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}),
+		},
+		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: h.owner.Namespace}},
+		Rules: []registrationv1.RuleWithOperations{{
+			Operations: []registrationv1.OperationType{registrationv1.Create, registrationv1.Update},
+			APIGroups:  []string{"apps"}, APIVersions: []string{"v1"}, Resources: []string{"deployments"},
+		}},
+	}}
+	rig.Must(h.t, h.admin.Create(h.t.Context(), webhook))
+	h.t.Cleanup(func() { rig.Must(h.t, h.admin.Delete(context.Background(), webhook)) })
+
+	rig.Must(h.t, eventually(h.t, func() bool {
+		probe := h.manifest(workload("", "", ""))
+		return h.admin.Create(h.t.Context(), probe, client.DryRunAll) == nil && strings.Contains(fmt.Sprint(probe), "mirror")
+	}))
+}
+
+func TestApply_settlesBehindAWebhookThatStampsTheChild(t *testing.T) {
+	config := realConfig(t)
+	for _, dropsManagedFields := range []bool{false, true} {
+		h := newHousehold(t, config, "apps/v1 Deployment")
+		h.installStamper()
+		h.cache.DropManagedFields = dropsManagedFields
+		text := workload("replicas: 2", "", "")
+		o := h.onHark()
+		o.write(text)
+
+		// This is how the controller of Deployments answers.
+		child := h.child()
+		child.SetAnnotations(map[string]string{"deployment.kubernetes.io/revision": "1"})
+		child.Object["status"] = map[string]any{"observedGeneration": child.GetGeneration()}
+		rig.Must(t, h.admin.Status().Update(t.Context(), child))
+		o.wantSettled(text)
+
+		h.edit("spec: {replicas: 3}")
+		o.write(text)
+		h.want("{.spec.replicas}", "2")
+	}
+}
+
+// Without a garbage collector, a Job that is to leave its pods behind stays terminating.
+func TestPrune_leavesNoPodsOfAJobBehind(t *testing.T) {
+	h := newHousehold(t, realConfig(t), "batch/v1 Job")
+	o := h.onHark()
+	o.write("spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}")
+	o.catchUp()
+
+	rig.Must(t, o.inReconcile(func(ctx context.Context, c *hark.Cache) error { return hark.Prune[batchv1.Job](ctx, c) }))
+	job := h.manifest("")
+	if err := h.admin.Get(t.Context(), client.ObjectKeyFromObject(job), job); !apierrors.IsNotFound(err) {
+		t.Errorf("the Job has the finalizers %v, and Get has returned %v", job.GetFinalizers(), err)
+	}
+}
