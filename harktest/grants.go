@@ -10,7 +10,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/rbac"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/service"
 )
 
 // This file finds the permissions that a controller under Check needs because it writes

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/testserver/service"
 )
 
 // This file provides direct access: the methods by which a test reads and

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/harktest/internal/rbac"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/service"
 )
 
 // This file compares the requests of a controller under Check with the roles and

@@ -17,10 +17,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
-	"github.com/gocampus/hark/harktest/internal/direct"
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/harktest/internal/httpapi"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/direct"
+	"github.com/gocampus/hark/internal/testserver/httpapi"
+	"github.com/gocampus/hark/internal/testserver/service"
 )
 
 // A process simulates the operating system process of the controller under

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/harktest/internal/httpapi"
+	"github.com/gocampus/hark/internal/testserver/httpapi"
 )
 
 // Request describes an HTTP request that the server received. A test gets these

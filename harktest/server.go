@@ -13,12 +13,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/version"
 
-	"github.com/gocampus/hark/harktest/internal/fault"
-	"github.com/gocampus/hark/harktest/internal/httpapi"
-	"github.com/gocampus/hark/harktest/internal/kind"
-	"github.com/gocampus/hark/harktest/internal/mvcc"
-	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/fault"
+	"github.com/gocampus/hark/internal/testserver/httpapi"
+	"github.com/gocampus/hark/internal/testserver/kind"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
+	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/testserver/service"
 )
 
 // Server is a Kubernetes API server in memory. Its methods are safe for

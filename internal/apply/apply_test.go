@@ -335,6 +335,6 @@ func TestApply_needsAnOwnerAndOwns(t *testing.T) {
 
 		static, err := hark.NewCache(nil)
 		rig.Must(f.t, err)
-		rig.WantError(f.t, rig.ErrorOf(hark.Apply[corev1.Secret](f.t.Context(), static, secret)), "harktest")
+		rig.WantError(f.t, rig.ErrorOf(hark.Apply[corev1.Secret](f.t.Context(), static, secret)), "Cache.Reconcile")
 	})
 }

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/apply"
+	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/cached"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
@@ -20,16 +24,29 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/reads"
+	"github.com/gocampus/hark/internal/testserver"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
 
-// NewStaticCache returns a Cache that holds copies of the given objects, and
-// has neither a controller nor informers. It serves unit tests of Reconcile:
-// see hark.NewCache. It fails if an object cannot be encoded, or is given
-// twice.
+// This file implements the reads of a Cache that has neither a controller nor
+// informers, and static_write.go its writes. See hark.NewCache.
+
+// staticSource provides the kinds of such a Cache. It is an interface so that a
+// program links the test server only if it calls NewStaticCache.
+type staticSource interface {
+	// kindOf returns the kind that c reads with the Go type t.
+	kindOf(c *Cache, t reflect.Type) (*watchedKind, error)
+
+	// writableKindOf is like kindOf, but the kind can be written. content is the
+	// configuration or the object of the write, or nil for a deletion.
+	writableKindOf(c *Cache, t reflect.Type, content any) (*watchedKind, error)
+}
+
+// NewStaticCache returns a Cache that holds copies of the given objects. It fails
+// if an object cannot be encoded, or is given twice.
 func NewStaticCache(objects []runtime.Object, indexes []Index) (*Cache, error) {
-	given := &staticObjects{indexes: indexes}
+	given := &staticObjects{indexes: indexes, served: map[schema.GroupVersionKind]*servedKind{}}
 	type identity struct {
 		goType reflect.Type // only if the kind is unknown
 		gvk    schema.GroupVersionKind
@@ -59,18 +76,56 @@ func NewStaticCache(objects []runtime.Object, indexes []Index) (*Cache, error) {
 
 		given.objects = append(given.objects, staticObject{goType: goType, gvk: gvk, raw: raw})
 	}
-	return &Cache{cacheState: &cacheState{decodes: new(decoded.Cache), static: given}}, nil
+	return &Cache{cacheState: given.newState(&staticReader{staticObjects: given})}, nil
+}
+
+// newState returns the state of a Cache that reads through r.
+func (s *staticObjects) newState(r *staticReader) *cacheState {
+	return &cacheState{
+		decodes:      new(decoded.Cache),
+		static:       r,
+		writer:       s.writer,
+		fieldManager: staticFieldManager,
+		requeue:      func(controller.Key, time.Duration) {},
+	}
 }
 
 // staticObjects holds the arguments of NewStaticCache. No Watch declares the
-// types that will be read, so each read builds its kind with kindOf.
+// types that will be read, so each read builds its kind.
+//
+// The objects of a kind are read just as they were given, until that kind is
+// "served": then they move to a test server, which completes them and takes the
+// writes. So a test that only reads needs no server, and no valid objects.
 type staticObjects struct {
-	objects []staticObject
 	indexes []Index
+
+	mu      sync.Mutex
+	objects []staticObject
+	server  *testserver.Server // nil until it is needed
+	served  map[schema.GroupVersionKind]*servedKind
+}
+
+// A staticReader is the staticSource of the Cache that NewStaticCache returns, or
+// of one reconcile.
+type staticReader struct {
+	*staticObjects
+
+	// watches are those of the reconcile. Only their option Adopt matters.
+	watches []Watch
+
+	// known is nil outside of a reconcile. It keeps the served kinds, by which
+	// seenChildren recognizes what the reconcile has read. staticObjects.mu guards it.
+	known map[staticForm]*watchedKind
+}
+
+// A staticForm is a kind with one Go type.
+type staticForm struct {
+	gvk    schema.GroupVersionKind
+	goType reflect.Type
 }
 
 // staticObject is one of the given objects, encoded as an informer would store
-// it.
+// it. If raw is nil, it only records that a kind was written with a Go type.
 type staticObject struct {
 	goType reflect.Type
 	gvk    schema.GroupVersionKind // empty for a custom type without TypeMeta
@@ -97,73 +152,120 @@ func builtInKindOf(t reflect.Type) schema.GroupVersionKind {
 	return schema.GroupVersionKind{}
 }
 
-// kindOf returns a watchedKind with the objects that a read of the Go type t
-// finds. chosenKind is the argument of Cache.OfKind, or empty. kindOf fails if
-// the objects are of several kinds, as unstructured ones may be.
-func (s *staticObjects) kindOf(
-	state *cacheState, t reflect.Type, chosenKind schema.GroupVersionKind,
-) (*watchedKind, error) {
-	// A view is a struct with only some fields of a kind: see kube.View.
-	// Reading it finds the objects that were given with the kind's whole type.
-	wholeType := cmp.Or(view.KindType(t), t)
-	wanted := cmp.Or(chosenKind, builtInKindOf(wholeType))
+// find returns the kind that a read of the Go type t means, which is empty if it is
+// unknown, and the given objects of that kind. chosenKind is the argument of
+// Cache.OfKind, or empty. find fails if the objects are of several kinds, as
+// unstructured ones may be. s.mu must be held.
+func (s *staticObjects) find(
+	t reflect.Type, chosenKind schema.GroupVersionKind,
+) (gvk schema.GroupVersionKind, found []*wire.Object, err error) {
+	wanted := cmp.Or(chosenKind, builtInKindOf(wholeTypeOf(t)))
 
 	// All matches must be of one kind. If the Go type does not tell which, the
 	// first match that knows its kind decides.
-	gvk := wanted
-	found := &staticKind{}
+	gvk = wanted
 	for _, o := range s.objects {
 		switch {
-		case !o.matches(wanted, wholeType):
+		case !o.matches(wanted, wholeTypeOf(t)):
 			continue
 		case gvk.Empty():
 			gvk = o.gvk
 		case !o.gvk.Empty() && o.gvk != gvk:
-			return nil, fmt.Errorf("hark: %s is given as %q and as %q: choose one with Cache.OfKind",
+			return gvk, nil, fmt.Errorf("hark: %s is given as %q and as %q: choose one with Cache.OfKind",
 				t, gvk, o.gvk)
 		}
-		found.objects = append(found.objects, o.raw)
+		if o.raw != nil {
+			found = append(found, o.raw)
+		}
 	}
 
-	factory.SortByKey(found.objects)
+	factory.SortByKey(found)
+	return gvk, found, nil
+}
+
+// wholeTypeOf returns the Go type of the objects that a read of t finds. That differs for
+// a view, which is a struct with only some fields of a kind: see kube.View.
+func wholeTypeOf(t reflect.Type) reflect.Type { return cmp.Or(view.KindType(t), t) }
+
+func (r *staticReader) kindOf(c *Cache, t reflect.Type) (*watchedKind, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	gvk, given, err := r.find(t, c.chosenKind)
+	if err != nil {
+		return nil, err
+	}
+
+	// A reconcile may write what it reads, so it must read the server's objects. Without
+	// any object, the scope of a custom kind is unknown until the first write.
+	isInReconcile := r.known != nil
+	canServe := !gvk.Empty() && (len(given) > 0 || isInReconcile && r.server.Has(gvk))
+	if r.served[gvk] != nil || isInReconcile && canServe {
+		return r.servedKindOf(c, t, gvk, hasNamespaces(given))
+	}
 
 	// A NotFound error names a resource. There is no server to ask, so guess it
 	// from the kind, or else from the name of the Go type.
-	named := cmp.Or(gvk, schema.GroupVersionKind{Kind: wholeType.Name()})
-	found.resource = listwatch.GuessKind(named).GVR
-
-	kind := kube.Kind{GVK: gvk, GVR: found.resource}
-	watched := &watchedKind{goType: t, kind: kind, objects: found}
-	for _, index := range s.indexes {
-		if index.goType == t {
-			watched.indexes = append(watched.indexes, index.forKind(state, watched))
-		}
+	resource := listwatch.GuessKind(cmp.Or(gvk, schema.GroupVersionKind{Kind: wholeTypeOf(t).Name()})).GVR
+	objects := &staticKind{
+		resource:   resource,
+		namespaced: hasNamespaces(given),
+		objects:    func() ([]*wire.Object, error) { return given, nil },
 	}
-	return watched, nil
+	return r.newKind(c, t, kube.Kind{GVK: gvk, GVR: resource}, objects), nil
 }
 
-// staticKind is an objectReader for a fixed list of objects.
-type staticKind struct {
-	resource schema.GroupVersionResource
-	objects  []*wire.Object // sorted by key
-}
-
-// Namespaced guesses from the objects whether the kind is namespaced, since
-// there is no server to ask. Without objects it says yes, as is true of most
-// kinds.
-func (k *staticKind) Namespaced() bool {
-	return len(k.objects) == 0 || slices.ContainsFunc(k.objects, func(o *wire.Object) bool {
+// hasNamespaces guesses from the objects of a kind whether it is namespaced. Without
+// objects it says yes, as is true of most kinds.
+func hasNamespaces(objects []*wire.Object) bool {
+	return len(objects) == 0 || slices.ContainsFunc(objects, func(o *wire.Object) bool {
 		return o.Key().Namespace != ""
 	})
 }
 
+// newKind returns a kind that counts as watched with hark.Owns.
+func (r *staticReader) newKind(c *Cache, t reflect.Type, kind kube.Kind, objects *staticKind) *watchedKind {
+	adopts := slices.ContainsFunc(r.watches, func(w Watch) bool {
+		return w.Adopt && w.GoType == t && (w.GVK.Empty() || w.GVK == kind.GVK)
+	})
+	watched := &watchedKind{
+		goType:  t,
+		kind:    kind,
+		objects: objects,
+		watches: []Watch{{Owns: true, Adopt: adopts}},
+		receipts: &apply.Receipts{
+			Manager:  staticFieldManager,
+			GoType:   t,
+			IsCached: func(watch.Key) bool { return true },
+		},
+	}
+	for _, index := range r.indexes {
+		if index.goType == t {
+			watched.indexes = append(watched.indexes, index.forKind(c.cacheState, watched))
+		}
+	}
+	return watched
+}
+
+// staticKind is an objectReader without informers.
+type staticKind struct {
+	resource   schema.GroupVersionResource
+	namespaced bool
+	objects    func() ([]*wire.Object, error) // sorted by key
+}
+
+func (k *staticKind) Namespaced() bool { return k.namespaced }
+
 // Get returns the object with a key, or a NotFound error.
 func (k *staticKind) Get(_ context.Context, _ cached.Reader, key watch.Key) (*wire.Object, error) {
-	at := slices.IndexFunc(k.objects, func(o *wire.Object) bool { return o.Key() == key })
+	objects, err := k.objects()
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(objects, func(o *wire.Object) bool { return o.Key() == key })
 	if at < 0 {
 		return nil, apierrors.NewNotFound(k.resource.GroupResource(), key.Name)
 	}
-	return k.objects[at], nil
+	return objects[at], nil
 }
 
 // List returns the objects that match q. If an index function fails for some
@@ -171,7 +273,8 @@ func (k *staticKind) Get(_ context.Context, _ cached.Reader, key watch.Key) (*wi
 func (k *staticKind) List(
 	_ context.Context, _ cached.Reader, q *reads.Query,
 ) (found []*wire.Object, failure error) {
-	for _, object := range k.objects {
+	objects, failure := k.objects()
+	for _, object := range objects {
 		matches, err := q.Matches(object)
 		failure = cmp.Or(failure, err)
 		if matches {

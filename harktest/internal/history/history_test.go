@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gocampus/hark/harktest/internal/object"
+	"github.com/gocampus/hark/internal/testserver/object"
 )
 
 func TestAdd_keepsTheChangesOfAnObjectInOrder(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/testserver/service"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -8,10 +8,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/harktest/internal/kind"
-	"github.com/gocampus/hark/harktest/internal/mvcc"
-	"github.com/gocampus/hark/harktest/internal/object"
-	"github.com/gocampus/hark/harktest/internal/service"
+	"github.com/gocampus/hark/internal/testserver/kind"
+	"github.com/gocampus/hark/internal/testserver/mvcc"
+	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/testserver/service"
 )
 
 // newHookedStory returns a Story that is not running. Its server calls
