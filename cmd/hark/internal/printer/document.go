@@ -24,7 +24,7 @@ type eventJSON struct {
 	Namespace       string         `json:"namespace,omitempty"`
 	Name            string         `json:"name"`
 	ResourceVersion string         `json:"resourceVersion"`
-	Object          map[string]any `json:"object"` // null when it cannot be decoded
+	Object          map[string]any `json:"object"` // null when it cannot be decoded or printed
 	Error           string         `json:"error,omitempty"`
 	Merged          int            `json:"merged,omitempty"`
 
@@ -69,8 +69,16 @@ func (p *Printer) appendJSON(dst []byte, event Event, changes []diff.Change) ([]
 	buffer := &bytes.Buffer{}
 	encoder := json.NewEncoder(buffer)
 	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(p.toEventJSON(event, changes)); err != nil {
-		return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
+	document := p.toEventJSON(event, changes)
+	if encoder.Encode(document) != nil {
+		// An API server accepts as many levels as encoding/json, but the document
+		// adds its own. One such object must not end the output for all others.
+		document.Object = nil
+		document.Changes = nil
+		document.Error = "the object is nested too deeply to be printed"
+		if err := encoder.Encode(document); err != nil {
+			return dst, fmt.Errorf("printer: %s: %w", event.Key, err)
+		}
 	}
 	return append(dst, text.PrintableJSON(buffer.Bytes())...), nil
 }

@@ -319,14 +319,8 @@ func TestDocument_isDescribedInTheDocs(t *testing.T) {
 }
 
 // The API server accepts an object of 10,000 levels. The document around it is
-// then nested more deeply than encoding/json can read.
-func TestAppend_printsAnObjectOfTheGreatestDepth(t *testing.T) {
-	if _, err := json.Marshal([]any{
-		decode(t, `{"spec":`+strings.Repeat("[", 9999)+"1"+strings.Repeat("]", 9999)+"}"),
-	}); err != nil {
-		t.Skip("since Go 1.27, encoding/json does not write such a document either")
-	}
-
+// then nested more deeply than encoding/json can write.
+func TestAppend_printsTheEventOfAnObjectOfTheGreatestDepth(t *testing.T) {
 	deep := func(leaf string) map[string]any {
 		return decode(t, `{"spec":`+strings.Repeat("[", 9999)+leaf+strings.Repeat("]", 9999)+"}")
 	}
@@ -341,6 +335,10 @@ func TestAppend_printsAnObjectOfTheGreatestDepth(t *testing.T) {
 		out, err := New(Options{Format: format, Diff: true, Explain: true}).Append(nil, event)
 		if err != nil || len(out) == 0 || len(out) > 100_000 {
 			t.Errorf("%s: %d bytes, %v", format, len(out), err)
+		}
+		isDocument := format == JSON || format == YAML
+		if isDocument && !strings.Contains(string(out), "nested too deeply") {
+			t.Errorf("%s: the document does not say why it lacks the object: %s", format, out)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package root
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -12,20 +11,17 @@ import (
 )
 
 // newClusterWithDeepWidget returns a cluster with one widget that is nested
-// 10,000 levels deep, which is the most that an API server accepts.
+// almost 10,000 levels deep, which is the limit of encoding/json. The rest is
+// left for the lists and events around it.
 func newClusterWithDeepWidget(t *testing.T, o harktest.Options) *cluster {
 	c := newCluster(t, o)
 	c.do(c.Register(harktest.Kind{GroupVersionKind: widget}))
 
 	var spec any = "innermost"
-	for range 9999 {
+	for range 9990 {
 		spec = []any{spec}
 	}
 	w := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
-	if _, err := json.Marshal([]any{w.Object}); err != nil {
-		t.Skip("since Go 1.27, encoding/json does not write a document of more than 10,000 levels")
-	}
-
 	w.SetGroupVersionKind(widget)
 	w.SetNamespace("default")
 	w.SetName("deep")
@@ -33,7 +29,7 @@ func newClusterWithDeepWidget(t *testing.T, o harktest.Options) *cluster {
 	return c
 }
 
-func TestWatch_printsAnObjectOfTheGreatestDepth(t *testing.T) {
+func TestWatch_printsAVeryDeepObject(t *testing.T) {
 	for format, o := range map[string]harktest.Options{"json": {}, "yaml": {NoStreamingLists: true}} {
 		hark := newClusterWithDeepWidget(t, o).watch("widgets", "-o", format)
 		hark.prints("innermost")
@@ -43,7 +39,7 @@ func TestWatch_printsAnObjectOfTheGreatestDepth(t *testing.T) {
 	}
 }
 
-func TestRun_runsForAnObjectOfTheGreatestDepth(t *testing.T) {
+func TestRun_runsForAVeryDeepObject(t *testing.T) {
 	c := newClusterWithDeepWidget(t, harktest.Options{})
 	hark := c.run("widgets", "--once", "--when", "has(object.spec)", "--finalizer", "example.com/deep",
 		"--", program(t, "by-name"))
