@@ -41,10 +41,9 @@ func (s *Server) newHTTPServer() *http.Server {
 }
 
 // closingAfterWatches tells HTTP/1 clients not to reuse the connection of a
-// watch. Since Go 1.27, a client of net/http that stops a watch keeps reading
-// for 50 ms in order to reuse the connection, and waits for a mutex meanwhile.
-// That wait stops the clock of a testing/synctest bubble, so the 50 ms would
-// never pass.
+// watch. A client of net/http that stops a watch keeps reading for 50 ms in
+// order to reuse the connection, and waits for a mutex meanwhile. That wait
+// stops the clock of a testing/synctest bubble, so the 50 ms would never pass.
 func closingAfterWatches(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 1 && httpapi.InfoOf(r).Verb == "watch" {

@@ -112,12 +112,12 @@ func (c *discoveryCache) fetch(
 ) (*discoveryResult, error) {
 	timeoutCtx, cancel := context.WithTimeoutCause(ctx, c.timeout, connection.ErrNoAnswer)
 	defer cancel()
-	client, err := c.newDiscoveryClient(timeoutCtx)
+	client, err := c.newDiscoveryClient()
 	if err != nil {
 		return nil, err
 	}
 
-	groups, lists, err := discovery.ServerGroupsAndResources(client)
+	groups, lists, err := discovery.ServerGroupsAndResourcesWithContext(timeoutCtx, client)
 
 	// A proxy may not understand aggregated discovery, so try the older form,
 	// with a request for each group. That is pointless if the server cannot be
@@ -126,7 +126,7 @@ func (c *discoveryCache) fetch(
 	legacyMayWork := !unreachable && !apierrors.IsUnauthorized(err)
 	if len(groups) == 0 && legacyMayWork {
 		client.UseLegacyDiscovery = true
-		groups, lists, err = discovery.ServerGroupsAndResources(client)
+		groups, lists, err = discovery.ServerGroupsAndResourcesWithContext(timeoutCtx, client)
 	}
 
 	// Groups that have failed do not make the others unusable.
@@ -167,12 +167,12 @@ func (c *discoveryCache) discoverKind(
 ) (Kind, error) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	client, err := c.newDiscoveryClient(timeoutCtx)
+	client, err := c.newDiscoveryClient()
 	if err != nil {
 		return Kind{}, err
 	}
 
-	list, err := client.ServerResourcesForGroupVersion(gvk.GroupVersion().String())
+	list, err := client.ServerResourcesForGroupVersionWithContext(timeoutCtx, gvk.GroupVersion().String())
 	missing := &NoKindError{Resource: gvk.Kind, Group: gvk.Group, Version: gvk.Version}
 	switch {
 	case ctx.Err() != nil:
@@ -220,7 +220,7 @@ func (c *discoveryCache) FindOtherVersion(
 func (c *discoveryCache) hasOtherVersion(ctx context.Context, gv schema.GroupVersion) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	client, err := c.newDiscoveryClient(ctx)
+	client, err := c.newDiscoveryClient()
 	if err != nil {
 		return false
 	}
@@ -268,10 +268,9 @@ func (c *discoveryCache) IsGone(
 // is enough for 20,000 custom resources.
 const maxDiscoveryBytes = 16 << 20
 
-// newDiscoveryClient returns a client whose requests end with the context.
-func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.DiscoveryClient, error) {
+// newDiscoveryClient returns a client for one discovery.
+func (c *discoveryCache) newDiscoveryClient() (*discovery.DiscoveryClient, error) {
 	limited := bounded.Client(c.http, maxDiscoveryBytes)
-	limited.Transport = contextTransport{ctx: ctx, next: limited.Transport}
 
 	// The Client's CheckRedirect refuses a redirect to another host by passing it
 	// on as the response. Turn that into an error that names the target.
@@ -288,18 +287,6 @@ func (c *discoveryCache) newDiscoveryClient(ctx context.Context) (*discovery.Dis
 		return nil, fmt.Errorf("kube: %w", err)
 	}
 	return client, nil
-}
-
-// contextTransport ends requests with a context. client-go's discovery takes no
-// context before 0.37.
-type contextTransport struct {
-	ctx  context.Context
-	next http.RoundTripper
-}
-
-// RoundTrip implements http.RoundTripper.
-func (t contextTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	return t.next.RoundTrip(r.WithContext(t.ctx))
 }
 
 // discoveryRequest names a discovery in errors.

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -433,7 +432,7 @@ func (want outcomes) check(t *testing.T, cached cache.Options, scenario func(ope
 		t.Run(name, func(t *testing.T) {
 			options := ctrl.Options{Cache: cached}
 			if strings.HasSuffix(name, "Option") {
-				options.Client.Cache = withReadYourWrites(t)
+				options.Client.Cache = &client.CacheOptions{EnableReadYourWritesConsistency: new(true)}
 			}
 			inWorld(t, func(w *world) {
 				if got := scenario(w.startOperator(name, options)); got != outcome {
@@ -442,21 +441,6 @@ func (want outcomes) check(t *testing.T, cached cache.Options, scenario func(ope
 			})
 		})
 	}
-}
-
-// withReadYourWrites returns
-//
-//	&client.CacheOptions{EnableReadYourWritesConsistency: new(true)}
-//
-// It skips the test before controller-runtime 0.25, which added that field.
-func withReadYourWrites(t *testing.T) *client.CacheOptions {
-	options := new(client.CacheOptions)
-	field := reflect.ValueOf(options).Elem().FieldByName("EnableReadYourWritesConsistency")
-	if !field.IsValid() {
-		t.Skip("this version of controller-runtime has no EnableReadYourWritesConsistency")
-	}
-	field.Set(reflect.ValueOf(new(true)))
-	return options
 }
 
 // startOperator starts the kind of manager that a field of outcomes names.

@@ -5,17 +5,14 @@
 // example. Whatever it refuses is decoded again by apimachinery, so errors are the
 // same too. A type for which the two could both succeed and still differ never gets to
 // json/v2: see isPlain.
-//
-// json/v2 is part of the standard library from Go 1.27 on. Its authors publish it for
-// Go 1.26 as the module that this package imports.
 package jsondecode
 
 import (
-	"reflect"
-
 	jsonv1 "encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
+	"reflect"
+
 	"k8s.io/apimachinery/pkg/util/json"
 )
 

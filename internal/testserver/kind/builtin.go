@@ -24,9 +24,9 @@ import (
 	resourcev1 "k8s.io/api/resource/v1"
 	schedulingv1 "k8s.io/api/scheduling/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	migrationv1 "k8s.io/api/storagemigration/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/scheme"
 )
 
 // This file lists the kinds that every Registry starts with. To serve another
@@ -36,9 +36,7 @@ import (
 // builtinEntry is a row in the table of built-in kinds.
 type builtinEntry struct {
 	// object is an empty object of the kind's Go type. It is nil if k8s.io/api
-	// lacks the type, or has it only in newer releases. Naming such a type here
-	// would break the build with older releases, so toKind looks it up at run
-	// time.
+	// lacks the type.
 	object runtime.Object
 
 	// names lists the plural and then the short names, separated by spaces, as in
@@ -121,8 +119,8 @@ var builtinTable = []groupEntries{
 			"certificatesigningrequests csr",
 			"cluster status",
 		},
-		{nil, "clustertrustbundles/ClusterTrustBundle", "cluster"},
-		{nil, "podcertificaterequests/PodCertificateRequest", "status"},
+		{&certificatesv1.ClusterTrustBundle{}, "clustertrustbundles", "cluster"},
+		{&certificatesv1.PodCertificateRequest{}, "podcertificaterequests", "status"},
 	}},
 	{"networking.k8s.io", "v1", []builtinEntry{
 		{&networkingv1.IngressClass{}, "ingressclasses", "cluster gen"},
@@ -197,7 +195,7 @@ var builtinTable = []groupEntries{
 	}},
 	{"resource.k8s.io", "v1", []builtinEntry{
 		{&resourcev1.DeviceClass{}, "deviceclasses", "cluster gen"},
-		{nil, "devicetaintrules/DeviceTaintRule", "cluster status gen"},
+		{&resourcev1.DeviceTaintRule{}, "devicetaintrules", "cluster status gen"},
 		{&resourcev1.ResourceClaim{}, "resourceclaims", "status"},
 		{&resourcev1.ResourceClaimTemplate{}, "resourceclaimtemplates", ""},
 		{&resourcev1.ResourceSlice{}, "resourceslices", "cluster gen"},
@@ -211,7 +209,7 @@ var builtinTable = []groupEntries{
 		},
 	}},
 	{"storagemigration.k8s.io", "v1", []builtinEntry{
-		{nil, "storageversionmigrations/StorageVersionMigration", "cluster status"},
+		{&migrationv1.StorageVersionMigration{}, "storageversionmigrations", "cluster status"},
 	}},
 }
 
@@ -248,12 +246,8 @@ func (e builtinEntry) toKind(groupVersion schema.GroupVersion) *Kind {
 	plural, kindName, _ := strings.Cut(names[0], "/")
 	k := &Kind{Plural: plural, Short: names[1:], Namespaced: true}
 
-	object := e.object
-	if object == nil {
-		object = newIfAvailable(groupVersion.WithKind(kindName))
-	}
-	if object != nil {
-		k.SetType(object)
+	if e.object != nil {
+		k.SetType(e.object)
 		kindName = k.typ.Name()
 	}
 	k.GVK = groupVersion.WithKind(kindName)
@@ -263,19 +257,6 @@ func (e builtinEntry) toKind(groupVersion schema.GroupVersion) *Kind {
 	}
 	k.addUniqueFeatures()
 	return k
-}
-
-// newIfAvailable returns an empty object of a kind if the release of k8s.io/api
-// in this build has a type for it, and nil otherwise.
-func newIfAvailable(gvk schema.GroupVersionKind) runtime.Object {
-	// A program may add types of its own to client-go's global scheme. Those are
-	// ignored, so that the server does not depend on what its user has
-	// registered.
-	object, err := scheme.Scheme.New(gvk)
-	if err != nil || !strings.HasPrefix(reflect.TypeOf(object).Elem().PkgPath(), "k8s.io/api/") {
-		return nil
-	}
-	return object
 }
 
 // enableFeature applies one word of builtinEntry.features.
