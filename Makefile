@@ -18,8 +18,8 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
 CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
 
-.PHONY: help test test-all lint race race-rest build parity outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
-	clientgo-real controllers compat browser oldest recipes cross vuln bench bench-replicas bench-writes images snapshot
+.PHONY: help test test-all client-go lint race race-rest build parity outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
+	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes images snapshot
 
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-17s%s\n", $$1, $$2 }'
@@ -31,6 +31,14 @@ test: ## the tests of the library, the tool and controllerruntime, with a few se
 test-all: ## all tests that need no real server or browser, at their full length
 	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./e2e/bench/... ./e2e/cast ./e2e/forms
 	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
+
+# The tag adds the tests of what client-go 0.38 has introduced. suites/repository needs the clone's own workspace.
+client-go: CLIENT_GO = v0.38.0
+client-go: CLIENT_GO_TESTS = -short
+client-go: ## the library's short tests and the tool's build with a newer client-go; CLIENT_GO=v0.38.0
+	$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) build ./cmd/hark/... ./examples/...
+	@$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) test -vet=off -tags clientgo38 $(CLIENT_GO_TESTS) \
+		$(filter-out %/suites/repository,$(shell $(GO) list ./...))
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
@@ -124,10 +132,6 @@ compat: ## Hark beside client-go; installs old servers and proxies; RUN=Real/ste
 
 browser: ## the dashboard and the alert rules; needs Chromium, npm and promtool
 	cd e2e/browser && $(GO) test -vet=off -count=1 -timeout 20m ./...
-
-oldest: ## the tests with the oldest supported dependencies
-	GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
-	cd controllerruntime && GOWORK=off $(LESS_GC) $(GO) test -vet=off -short ./...
 
 recipes: ## follow docs/start/install.md and the tutorial outside the clone
 	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes

@@ -10,15 +10,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/informers/internalinterfaces"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -146,65 +144,6 @@ func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
 	}
 }
 
-// shardedFactory acts like a factory with WithShardSelector, which client-go lacks before 0.38.
-type shardedFactory struct {
-	informers.SharedInformerFactory
-	selector sharding.Selector
-}
-
-func (f shardedFactory) InformerFor(
-	example runtime.Object, newInformer internalinterfaces.NewInformerFunc,
-) cache.SharedIndexInformer {
-	informer := f.SharedInformerFactory.InformerFor(example, newInformer)
-	_ = informer.(interface{ SetShardSelector(sharding.Selector) error }).SetShardSelector(f.selector)
-	return informer
-}
-
-// harktest ignores shard selectors, as an older server does.
-func TestUse_cachesOnlyTheShardOfTheFactory(t *testing.T) {
-	half := sharding.NewSelector(sharding.ShardRangeRequirement{
-		Key:   "object.metadata.namespace",
-		Start: "0x0000000000000000",
-		End:   "0x8000000000000000",
-	})
-	for _, b := range contract.Backends {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
-			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
-			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, half}, w.Client.CoreV1().ConfigMaps(""), nil))
-			w.Informer = w.Factory.Core().V1().ConfigMaps().Informer()
-			events := w.Handle()
-
-			var want []string
-			putInEachNamespace := func(name string) {
-				for _, namespace := range []string{"default", "kube-system", "kube-public", "kube-node-lease"} {
-					key := namespace + "/" + name
-					w.Put(key + "=1")
-					if isInShard, _ := half.Matches(contract.Object(key)); isInShard {
-						want = append(want, key)
-					}
-				}
-			}
-			putInEachNamespace("listed")
-			w.Start()
-			putInEachNamespace("watched")
-			synctest.Wait()
-
-			rig.WantEqual(t, len(want) > 0 && len(want) < 8, true)
-			rig.WantEqual(t, contract.Sorted(w.Informer.GetStore().ListKeys()), contract.Sorted(want))
-			rig.WantEqual(t, len(events.Take()), len(want))
-			if w.Server == nil {
-				return
-			}
-			for _, r := range w.Server.Requests() {
-				if r.Verb == "list" || r.Verb == "watch" {
-					rig.WantEqual(t, r.Query.Get("shardSelector"), half.String())
-				}
-			}
-		})
-	}
-}
-
 // Shards by UID give an object that is created again to another replica.
 func TestUse_dropsAnObjectWhoseSuccessorIsInAnotherShard(t *testing.T) {
 	half := sharding.NewSelector(sharding.ShardRangeRequirement{
@@ -215,9 +154,8 @@ func TestUse_dropsAnObjectWhoseSuccessorIsInAnotherShard(t *testing.T) {
 	for _, b := range contract.Wrapped {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, contract.Hark)
-			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
-			rig.Must(t, clientgo.Use(shardedFactory{w.Factory, half}, w.Client.CoreV1().ConfigMaps(""), nil))
-			store := w.Factory.Core().V1().ConfigMaps().Informer().GetStore()
+			untyped := w.Factory.InformerFor(&corev1.ConfigMap{}, nil)
+			rig.Must(t, untyped.(*dropin.SharedIndexInformer).SetShardSelector(half))
 
 			createInShard := func(isWanted bool) {
 				for {
@@ -231,7 +169,7 @@ func TestUse_dropsAnObjectWhoseSuccessorIsInAnotherShard(t *testing.T) {
 			}
 			createInShard(true)
 			w.Start()
-			contract.Expect(t, "[default/a]", store.ListKeys())
+			contract.Expect(t, "[default/a]", w.Store.ListKeys())
 
 			up := w.Server.GoDown()
 			rig.Must(t, w.Server.Drop(contract.Object("a")))
@@ -239,7 +177,7 @@ func TestUse_dropsAnObjectWhoseSuccessorIsInAnotherShard(t *testing.T) {
 			w.Server.Compact()
 			rig.Must(t, up())
 			rig.Settle(time.Minute)
-			contract.Expect(t, "[]", store.ListKeys())
+			contract.Expect(t, "[]", w.Store.ListKeys())
 		})
 	}
 }

@@ -1,43 +1,41 @@
-package clientgo
+//go:build clientgo38
+
+package clientgo_test
 
 import (
 	"testing"
+	"testing/synctest"
 
-	clientqueue "k8s.io/client-go/util/workqueue"
+	"k8s.io/client-go/util/workqueue"
 
-	"github.com/gocampus/hark/internal/workqueue"
+	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/internal/testing/contract"
 )
 
-// pausingQueue stands for the plain queue of client-go 0.38.
-type pausingQueue struct {
-	clientqueue.TypedInterface[string]
-	isPaused bool
-}
+func TestNewQueue_pausesLikeTheQueueOfClientGo(t *testing.T) {
+	type queue = workqueue.TypedRateLimitingInterface[string]
+	limiter := workqueue.DefaultTypedControllerRateLimiter[string]()
 
-func (q *pausingQueue) Pause()  { q.isPaused = true }
-func (q *pausingQueue) Resume() { q.isPaused = false }
+	for name, newQueue := range map[string]func() queue{
+		"client-go": func() queue { return workqueue.NewTypedRateLimitingQueue(limiter) },
+		"Hark":      func() queue { return clientgo.NewQueue("", limiter) },
+	} {
+		contract.RunInBubble(t, name, func(t *testing.T) {
+			q := newQueue()
+			defer q.ShutDown()
+			q.(workqueue.Pausable).Pause()
+			q.Add("a")
 
-func TestFairQueue_passesPauseAndResumeOn(t *testing.T) {
-	plain := new(pausingQueue)
-	order := fairOrder[string]{workqueue.NewTurns[string]()}
-	fair := newFairQueue[string](plain, order).(pausable)
+			var taken contract.Record
+			go func() {
+				item, _ := q.Get()
+				taken.Add("%s", item)
+			}()
+			synctest.Wait()
+			contract.Expect(t, "[]", taken.Take())
 
-	fair.Pause()
-	wasPaused := plain.isPaused
-	fair.Resume()
-	if !wasPaused || plain.isPaused {
-		t.Errorf("paused after Pause: %t; after Resume: %t", wasPaused, plain.isPaused)
-	}
-}
-
-func TestNewQueue_isPausableIfTheQueueOfClientGoIs(t *testing.T) {
-	limiter := clientqueue.DefaultTypedControllerRateLimiter[string]()
-	stock, fair := clientqueue.NewTypedRateLimitingQueue(limiter), NewQueue("", limiter)
-	defer stock.ShutDown()
-	defer fair.ShutDown()
-
-	_, want := stock.(pausable)
-	if _, got := fair.(pausable); got != want {
-		t.Errorf("pausable: %t, but %t in client-go", got, want)
+			q.(workqueue.Pausable).Resume()
+			contract.Expect(t, "[a]", taken.Take())
+		})
 	}
 }

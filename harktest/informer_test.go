@@ -9,8 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/dynamic/dynamicinformer"
-	clientfeatures "k8s.io/client-go/features"
-	clientfeaturestesting "k8s.io/client-go/features/testing"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
@@ -22,7 +20,6 @@ import (
 
 func TestServer_letsClientGoInformersSyncAndFollow(t *testing.T) {
 	for _, streaming := range []bool{true, false} {
-		clientfeaturestesting.SetFeatureDuringTest(t, clientfeatures.WatchListClient, streaming)
 		t.Run(fmt.Sprintf("streaming=%v", streaming), func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, contentType string) {
 				s := harktest.StartWith(t, harktest.Options{InMemory: true})
@@ -30,12 +27,20 @@ func TestServer_letsClientGoInformersSyncAndFollow(t *testing.T) {
 					create(t, s, pod("default", fmt.Sprintf("p-%d", i)))
 				}
 
-				followWithInformer(t, s, clientset(t, s, contentType))
+				followWithInformer(t, s, maybeStreaming{clientset(t, s, contentType), streaming})
 				checkStreamed(t, s, streaming)
 			})
 		})
 	}
 }
+
+// maybeStreaming is a clientset that tells informers whether to use streaming lists.
+type maybeStreaming struct {
+	kubernetes.Interface
+	isStreaming bool
+}
+
+func (c maybeStreaming) IsWatchListSemanticsUnSupported() bool { return !c.isStreaming }
 
 // followWithInformer checks that an informer of client-go sees the server's 20
 // pods, and then a creation, a deletion and a change.

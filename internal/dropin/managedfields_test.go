@@ -1,10 +1,15 @@
+//go:build clientgo38
+
 package dropin_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/features"
+	featurestesting "k8s.io/client-go/features/testing"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
@@ -14,27 +19,13 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// dropping returns a config whose requests are those of client-go 0.38 with
-// DropManagedFields. harktest ignores the parameter, as an older server does.
-func dropping(config *rest.Config) *rest.Config {
+// dropping returns a config with DropManagedFields. harktest ignores that wish, as
+// an older server does.
+func dropping(t *testing.T, config *rest.Config) *rest.Config {
+	featurestesting.SetFeatureDuringTest(t, features.ManagedFieldsOptOutClient, true)
 	config = rest.CopyConfig(config)
-	config.ContentType = "application/json"
-	config.AcceptContentTypes = "application/json; drop=metadata.managedFields"
+	config.DropManagedFields = true
 	return config
-}
-
-// newTrackingWorld returns a World on Hark whose server records managedFields.
-func newTrackingWorld(t *testing.T, b contract.Backend) *contract.World {
-	w := contract.NewWorld(t, b, contract.Hark)
-	w.Server = harktest.StartWith(t, harktest.Options{InMemory: true, NoStreamingLists: b.IsOld, TrackManagedFields: true})
-	reconnect(w, w.Server.Config())
-	return w
-}
-
-func createManaged(w *contract.World, config *rest.Config, name string) {
-	created := must.Get(kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").
-		Create(w.Context(), contract.Object(name+"=1"), metav1.CreateOptions{FieldManager: "test"}))
-	rig.WantEqual(w.T, len(created.ManagedFields), 1)
 }
 
 // managedFieldsOf says for each cached object whether it has managedFields.
@@ -47,32 +38,33 @@ func managedFieldsOf(w *contract.World) map[string]bool {
 }
 
 func TestInformer_dropsManagedFieldsIfItsClientWould(t *testing.T) {
-	for _, b := range contract.WithOwnWrites {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := newTrackingWorld(t, b)
-			whole := w.Config
-			w.Connect(dropping(whole))
-			w.Build("", nil)
+	contract.OnBoth(t, slices.Concat(contract.Wrapped, contract.WithOwnWrites), func(w *contract.World) {
+		trackManagedFields(w)
+		whole := w.Config
+		w.Connect(dropping(w.T, whole))
+		w.Build("", nil)
 
-			createManaged(w, whole, "listed")
-			w.Start()
-			createManaged(w, w.Server.Config(), "watched")
-			rig.Settle(time.Second)
-			w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
-			createManaged(w, whole, "written")
-			contract.Expect(t, "map[listed:false watched:false written:false]", managedFieldsOf(w))
-		})
-	}
+		createManaged(w, whole, "listed")
+		w.Start()
+		createManaged(w, w.Server.Config(), "watched")
+		rig.Settle(time.Second)
+		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+		createManaged(w, whole, "written")
+		contract.Expect(w, w.ByChoice("map[listed:false watched:false]", "map[listed:false watched:false written:false]"),
+			managedFieldsOf(w))
+	})
 }
 
 func TestInformer_leavesAResponseWithoutManagedFieldsToTheWatch(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := newTrackingWorld(t, contract.WithOwnWrites[0])
+		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.Hark)
+		trackManagedFields(w)
 		w.Start()
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 
 		createManaged(w, w.Config, "whole")
-		createManaged(w, dropping(w.Config), "dropped")
+		client := kubernetes.NewForConfigOrDie(dropping(t, w.Config)).CoreV1().ConfigMaps("default")
+		must.Get(client.Create(w.Context(), contract.Object("dropped=1"), metav1.CreateOptions{FieldManager: "test"}))
 		contract.Expect(t, "map[whole:true]", managedFieldsOf(w))
 
 		rig.Settle(time.Minute)

@@ -29,6 +29,18 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// trackManagedFields gives a World a server that records managedFields.
+func trackManagedFields(w *contract.World) {
+	w.Server = harktest.StartWith(w.T, harktest.Options{InMemory: true, NoStreamingLists: w.IsOld, TrackManagedFields: true})
+	reconnect(w, w.Server.Config())
+}
+
+func createManaged(w *contract.World, config *rest.Config, name string) {
+	created := must.Get(kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default").
+		Create(w.Context(), contract.Object(name+"=1"), metav1.CreateOptions{FieldManager: "test"}))
+	rig.WantEqual(w.T, len(created.ManagedFields), 1)
+}
+
 func withContentType(config *rest.Config, contentType string) *rest.Config {
 	config = rest.CopyConfig(config)
 	config.ContentType = contentType
@@ -39,7 +51,8 @@ func withContentType(config *rest.Config, contentType string) *rest.Config {
 // newProtobufWorld returns a World on Hark whose objects arrive in protobuf, and have
 // managedFields.
 func newProtobufWorld(t *testing.T, b contract.Backend) *contract.World {
-	w := newTrackingWorld(t, b)
+	w := contract.NewWorld(t, b, contract.Hark)
+	trackManagedFields(w)
 	w.Connect(withContentType(w.Config, wire.ContentTypeProtobuf))
 	w.Build("", nil)
 	return w

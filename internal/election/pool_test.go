@@ -14,7 +14,7 @@ import (
 )
 
 // client-go has no pool before 0.38, so this test then expects no warning at all.
-// The CI stage "newest" runs it with a pool.
+// "make client-go" runs it with a pool.
 func TestElector_warnsOnceOfAConnectionPool(t *testing.T) {
 	for _, size := range []int64{0, 1, 2, 16} {
 		synctest.Test(t, func(t *testing.T) {

@@ -269,9 +269,10 @@ func TestMatches_noticesSubtleChanges(t *testing.T) {
 	p := PlanFor(reflect.TypeFor[corev1.Pod]())
 
 	for name, change := range map[string]func(*corev1.Pod){
-		"a quantity in place": func(pod *corev1.Pod) {
+		"a large quantity": func(pod *corev1.Pod) {
 			q := pod.Spec.Overhead["memory"]
-			q.Add(huge)
+			q.Add(huge) // before apimachinery 0.38, this changes only what q points to
+			pod.Spec.Overhead["memory"] = q
 		},
 		"the kind":        func(pod *corev1.Pod) { pod.Kind = "Pod" },
 		"the time zone":   func(pod *corev1.Pod) { pod.CreationTimestamp.Time = pod.CreationTimestamp.UTC() },
