@@ -1,10 +1,13 @@
 version: 2
 updates:
-  # The root module and controllerruntime are left out: they require the oldest versions that Hark supports.
   - package-ecosystem: gomod
-    directories: [/cmd/hark, /e2e, /e2e/bench/controllers]
+    directories: [/, /controllerruntime, /cmd/hark, /e2e, /e2e/bench/controllers]
     schedule: {interval: weekly}
-    ignore: [{dependency-name: github.com/gocampus/hark*}]
+    ignore:
+      - dependency-name: github.com/gocampus/hark*
+      # These follow controller-runtime's next minor release: see docs/reference/compatibility.md.
+      - {dependency-name: k8s.io/*, update-types: ["version-update:semver-minor"]}
+      - dependency-name: k8s.io/kube-openapi
     groups:
       kubernetes: {patterns: [k8s.io/*, sigs.k8s.io/*]}
       others: {patterns: ["*"]}

@@ -12,8 +12,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/testenv"
 )
 
-// TestModules_moveNoOtherRequirementOfAProgram adds Hark to a program with client-go 0.36, and to one with
-// controller-runtime 0.24. The versions of their other modules must not change.
+// TestModules_moveNoOtherRequirementOfAProgram adds Hark to a program with client-go, and to one with
+// controller-runtime. Their k8s.io modules must stay with the same minor release of Kubernetes.
 func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
 	enterRoot(t)
 	if testing.Short() {
@@ -21,7 +21,7 @@ func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
 	}
 
 	t.Run("client-go", func(t *testing.T) {
-		checkRequirementsStay(t, "k8s.io/client-go v0.36.0", "k8s.io/client-go/kubernetes",
+		checkRequirementsStay(t, "k8s.io/client-go v0.37.0", "k8s.io/client-go/kubernetes",
 			module, module+"/harktest")
 	})
 	t.Run("controller-runtime", func(t *testing.T) {
@@ -29,7 +29,7 @@ func TestModules_moveNoOtherRequirementOfAProgram(t *testing.T) {
 			t.Skip("needs a clone")
 		}
 		const base, added = "sigs.k8s.io/controller-runtime", module + "/controllerruntime"
-		checkRequirementsStay(t, base+" v0.24.0", base, added+"/harkctrl")
+		checkRequirementsStay(t, base+" v0.25.3", base, added+"/harkctrl")
 	})
 }
 
@@ -54,7 +54,7 @@ func checkRequirementsStay(t *testing.T, required, imported string, added ...str
 		}
 	}
 
-	write("go.mod", "module example.com/small\n\ngo 1.26.0\n\nrequire "+required+"\n")
+	write("go.mod", "module example.com/small\n\ngo 1.27.0\n\nrequire "+required+"\n")
 	write("main.go", "package main\n\nimport _ \""+imported+"\"\n\nfunc main() {}\n")
 	run("mod", "tidy")
 	before := requirements(t, dir)
@@ -73,10 +73,20 @@ func checkRequirementsStay(t *testing.T, required, imported string, added ...str
 		t.Fatalf("before %v, after %v", before, after)
 	}
 	for path, version := range before {
-		if after[path] != version {
+		if strings.HasPrefix(path, "k8s.io/") && releaseOf(path, after[path]) != releaseOf(path, version) {
 			t.Errorf("%s moved from %s to %q", path, version, after[path])
 		}
 	}
+}
+
+// releaseOf returns the part of a version that ties a k8s.io module to a minor release of Kubernetes.
+func releaseOf(path, version string) string {
+	// kube-openapi has no tags, and its later commits need a structured-merge-diff that client-go may lack.
+	if path == "k8s.io/kube-openapi" {
+		return version
+	}
+	minor, _, _ := strings.CutLast(version, ".")
+	return minor
 }
 
 // requirements returns the versions of a go.mod by module.

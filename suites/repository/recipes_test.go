@@ -29,15 +29,15 @@ func recipe(t *testing.T) string {
 
 // libraryFiles returns the files of a new program.
 func libraryFiles(t *testing.T, main string) map[string]string {
-	return map[string]string{"go.mod": "module example.com/pods\n\ngo 1.26.0\n", "main.go": readFile(t, main)}
+	return map[string]string{"go.mod": "module example.com/pods\n\ngo 1.27.0\n", "main.go": readFile(t, main)}
 }
 
 // operatorFiles returns the files of an existing operator, with the first snippet of the page.
 func operatorFiles(t *testing.T, page string) map[string]string {
 	imports, statement, _ := strings.Cut(goBlock.FindStringSubmatch(readFile(t, page))[1], "\n\n")
 	return map[string]string{
-		"go.mod": "module example.com/operator\n\ngo 1.26.0\n\n" +
-			"require sigs.k8s.io/controller-runtime v0.24.0\n",
+		"go.mod": "module example.com/operator\n\ngo 1.27.0\n\n" +
+			"require sigs.k8s.io/controller-runtime v0.25.3\n",
 		"main.go": `package main
 
 import ctrl "sigs.k8s.io/controller-runtime"
