@@ -377,7 +377,7 @@ var troubles = map[string]onCall{
 		standby: standsBy,
 		firing:  []string{"ControllerStuck"},
 		leader: told{
-			page:    []string{"The reconcile of default/x-0 has been running for 60s"},
+			page:    []string{"The reconcile of ConfigMap default/x-0 has been running for 60s"},
 			inspect: []string{"is still running"},
 		},
 	},
