@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,7 +17,6 @@ import (
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	applymeta "k8s.io/client-go/applyconfigurations/meta/v1"
 	applypolicy "k8s.io/client-go/applyconfigurations/policy/v1"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
 
 	"github.com/gocampus/hark"
@@ -33,7 +31,6 @@ import (
 // +kubebuilder:rbac:groups="",resources=events,verbs=create;patch
 
 type reconciler struct {
-	api    kubernetes.Interface
 	events record.EventRecorder
 	zone   string // the directory of the DNS records
 }
@@ -91,16 +88,7 @@ func (r reconciler) reconcileBudget(ctx context.Context, c *hark.Cache, site *Si
 		_, err := hark.Apply[policyv1.PodDisruptionBudget](ctx, c, desiredBudget(site))
 		return err
 	}
-
-	// Only the Site's own children are deleted. The precondition protects one that
-	// was released or replaced after the cache saw it.
-	unwanted, err := hark.List[policyv1.PodDisruptionBudget](ctx, c, hark.ControlledBy(site))
-	budgets := r.api.PolicyV1().PodDisruptionBudgets(site.Namespace)
-	for _, budget := range unwanted {
-		unchanged := metav1.NewRVDeletionPrecondition(budget.ResourceVersion)
-		err = errors.Join(err, budgets.Delete(ctx, budget.Name, *unchanged))
-	}
-	return err
+	return hark.Prune[policyv1.PodDisruptionBudget](ctx, c)
 }
 
 // isRolledOut reports whether d has exactly want pods, all up to date and ready.

@@ -128,6 +128,25 @@ func TestApply_succeedsAlthoughAnotherFieldHasChangedSinceTheRead(t *testing.T) 
 	})
 }
 
+func TestApply_succeedsAlthoughTheCacheHasShownAnotherChangeSinceTheRead(t *testing.T) {
+	for _, dropsManagedFields := range []bool{false, true} {
+		testFamily(t, func(f *family) {
+			keepPassword[corev1.Secret](f, func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) ([]byte, error) {
+				defer time.Sleep(1500 * time.Millisecond)
+				return getPassword(ctx, c, parent)
+			})
+			f.startWith(hark.ManagerOptions{Cache: hark.CacheOptions{DropManagedFields: dropsManagedFields}})
+			rig.Settle(time.Minute)
+
+			// The second change comes while the reconcile of the first one is running.
+			f.change(f.parent, func() { f.parent.Data["x"] = "3" })
+			child := f.child()
+			f.change(child, func() { child.Data["other"] = []byte("4") })
+			f.wantChild("map[other:4 password:generated-1 x:3 y:2]")
+		})
+	}
+}
+
 func TestApply_takesAnAtomicMapForOneField(t *testing.T) {
 	testFamily(t, func(f *family) {
 		f.options.Watches[0] = hark.Owns[corev1.Service]()

@@ -20,7 +20,8 @@ import (
 // noteFormerFields remembers the manager's fields in a custom resource before the first
 // apply, unless the cache has dropped them.
 func (w *write) noteFormerFields() {
-	if w.formerFields != nil || view.HasOwnUnmarshal(w.goType) && w.goType != metadataType {
+	isBuiltIn := view.HasOwnUnmarshal(w.goType) && w.goType != metadataType
+	if isBuiltIn || w.formerFields != nil {
 		return
 	}
 	if owners, err := ownersOf(w.child, w.manager); err == nil && !owners.own.Empty() {

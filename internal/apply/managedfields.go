@@ -44,6 +44,11 @@ func ownersOf(object *wire.Object, manager string) (*fieldOwners, error) {
 	return parseOwners(metadata.ManagedFields, manager)
 }
 
+func hasManagedFields(object *wire.Object) bool {
+	metadata, err := codec.As[metav1.PartialObjectMetadata](object)
+	return err == nil && len(metadata.ManagedFields) > 0
+}
+
 // fetchOwners is like ownersOf, but asks the server if the cache has dropped managedFields.
 func (e endpoint) fetchOwners(ctx context.Context, known *wire.Object) (*fieldOwners, error) {
 	metadata, err := e.metadataOf(ctx, known)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
@@ -61,10 +60,8 @@ func (s *search) judge(removed []fieldpath.Path) verdict {
 		return known
 	}
 
-	// An admission webhook chooses the status of its denial, which is usually 400 or 403.
 	err = s.dryRun(values)
-	isRefused := apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err)
-	if !isRefused {
+	if !isRefusal(err) {
 		s.err = err
 	}
 	s.verdicts[id] = verdict{isAccepted: err == nil, causes: causesOf(err)}

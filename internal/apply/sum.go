@@ -28,8 +28,8 @@ type sum struct {
 // errNoSum says that the child or the configuration does not fit the managedFields.
 var errNoSum = errors.New("the result of the apply cannot be computed")
 
-// fetchSum returns the sum of the child and the configuration. Its error is a 422 if
-// the server refuses the child even as it is.
+// fetchSum returns the sum of the child and the configuration. Its error is a
+// refusal if the server does not accept the child even as it is.
 func (w *write) fetchSum(ctx context.Context) (*sum, error) {
 	whole, err := w.fetchAgain(ctx, w.child, wholeObject)
 	if err != nil {
