@@ -121,7 +121,7 @@ func TestChild_losesADroppedFieldThatAnEarlierVersionHasCreated(t *testing.T) {
 	const role = "roleRef: {kind: Role, name: a}\n"
 	for _, c := range []struct{ name, kind, before, after, field string }{
 		{"a subject", "rbac.authorization.k8s.io/v1 RoleBinding",
-			role + "subjects: [{kind: User, name: eve}]", role + "subjects: null", "{.subjects}"},
+			role + "subjects: [{kind: ServiceAccount, name: eve}]", role + "subjects: null", "{.subjects}"},
 		{"an allow-all rule", "networking.k8s.io/v1 NetworkPolicy",
 			"spec: {podSelector: {}, ingress: [{}]}", "spec: {podSelector: {}, ingress: null}", "{.spec.ingress}"},
 		{"a key", "v1 ConfigMap", "data: {a: x, b: x}", "data: {a: x}", "{.data.b}"},
@@ -322,14 +322,13 @@ func TestChild_settles(t *testing.T) {
 			o.write(c.text)
 			o.wantSettled(c.text)
 		})
-	}
 
-	t.Run("unstructured", func(t *testing.T) {
-		o := onHarkAs[unstructured.Unstructured](newHousehold(t, config, "apps/v1 Deployment"))
-		text := workload("paused: false", "", "resources: {limits: {cpu: 0.5}}")
-		o.write(text)
-		o.wantSettled(text)
-	})
+		t.Run(c.name+"/Apply as Unstructured", func(t *testing.T) {
+			o := onHarkAs[unstructured.Unstructured](newHousehold(t, config, c.kind))
+			o.write(c.text)
+			o.wantSettled(c.text)
+		})
+	}
 }
 
 func TestChild_isTakenBackAfterARestore(t *testing.T) {

@@ -341,6 +341,12 @@ func onHarkAs[T any](h *household) *childOperator {
 	o.reconcile = func(program childProgram) error {
 		return o.inReconcile(func(ctx context.Context, c *hark.Cache) error {
 			want := h.manifest(program(func() *unstructured.Unstructured { return get(ctx, c) }))
+
+			// A generated configuration omits the fields that the peer sets to nil.
+			spec, _ := want.Object["spec"].(map[string]any)
+			for _, fields := range []map[string]any{want.Object, spec} {
+				maps.DeleteFunc(fields, func(_ string, field any) bool { return field == nil })
+			}
 			return rig.ErrorOf(hark.Apply[T](ctx, c, hark.Fields(want.Object)))
 		})
 	}
