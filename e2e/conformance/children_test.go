@@ -186,6 +186,19 @@ var contradictions = []contradiction{{
 	template: "{.spec.ports[*].protocol}", want: "TCP",
 	removed: `spec.ports[port=53,protocol=\"UDP\"]`,
 }, {
+	name: "a load balancer", kind: "v1 Service",
+	before:   "spec: {type: ClusterIP, loadBalancerSourceRanges: null, ports: [{port: 80}]}",
+	edit:     "spec: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8], sessionAffinity: ClientIP}",
+	template: "{.spec.type}", want: "ClusterIP",
+	removed: "spec.loadBalancerSourceRanges",
+	foreign: "{.spec.sessionAffinity}", wantForeign: "ClientIP",
+}, {
+	name: "a budget", kind: "policy/v1 PodDisruptionBudget", before: "spec: {minAvailable: 1, maxUnavailable: null}",
+	edit:     "spec: {minAvailable: null, maxUnavailable: 1, unhealthyPodEvictionPolicy: AlwaysAllow}",
+	template: "{.spec.minAvailable}{.spec.maxUnavailable}", want: "1",
+	removed: "spec.maxUnavailable",
+	foreign: "{.spec.unhealthyPodEvictionPolicy}", wantForeign: "AlwaysAllow",
+}, {
 	name: "valueFrom", kind: "apps/v1 Deployment", before: workload("", "", "env: [{name: A, value: a}]"),
 	edit: "[" + addSidecar + ", {op: add, path: " + inContainer + "/env, value: [" +
 		"{name: A, valueFrom: {secretKeyRef: {name: s, key: k}}}, {name: B, valueFrom: {secretKeyRef: {name: s, key: k}}}]}]",
@@ -278,6 +291,18 @@ func TestChild_isRepairedIfItContradictsItsConfiguration(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestApply_repairsAnInheritedChildInItsFirstWrite(t *testing.T) {
+	h := newHousehold(t, realConfig(t), "apps/v1 Deployment")
+	h.onPeer().write(workload("replicas: 4", "", "livenessProbe: {tcpSocket: {port: 80}}\nenv: [{name: OLD}]"))
+
+	h.cache.DropManagedFields = true
+	text := workload("strategy: {type: Recreate}", "", "livenessProbe: {httpGet: {port: 80}}")
+	o := h.onHark()
+	o.write(text)
+	h.want("{.spec.replicas} {.spec.strategy} {..env}{..tcpSocket}", `4 {"type":"Recreate"} [{"name":"OLD"}]`)
+	o.wantSettled(text)
 }
 
 func TestApply_writesNothingIfNoRepairIsAllowed(t *testing.T) {
