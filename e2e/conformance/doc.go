@@ -9,6 +9,10 @@
 // The environment variable HARK_SEED sets their seed, and the flag -sequences
 // their number.
 //
+// The package also tests Hark itself on the real server. For example, the tests of
+// children compare hark.Apply with CreateOrUpdate, and one of them applies random
+// children between random edits. The flag -lives sets their number.
+//
 // Some values always differ between two servers: uids, times and random names.
 // These are normalized. A resourceVersion is replaced by its rank in the
 // transcript, so the order of versions is still compared.
