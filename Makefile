@@ -1,4 +1,4 @@
-# Everything that Hark needs on a fresh machine is Go and make. make lint also needs micromamba or npm.
+# Everything that Hark needs on a fresh machine is Go and make. make lint also needs Node.js 26 and npm.
 
 GO       ?= go
 FUZZTIME ?= 20s
