@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -82,7 +83,16 @@ func readPluginPolicy(path string) (api.PluginPolicy, error) {
 	}
 	defer func() { _ = file.Close() }()
 
-	preference, err := decodePreference(transform.NewReader(file, unicode.BOMOverride(transform.Nop)))
+	// In YAML a carriage return ends a line too, but the reader of documents would
+	// miss a "---" after it.
+	lineEnds := runes.Map(func(r rune) rune {
+		if r == '\r' {
+			return '\n'
+		}
+		return r
+	})
+	preference, err := decodePreference(
+		transform.NewReader(file, transform.Chain(unicode.BOMOverride(transform.Nop), lineEnds)))
 	if preference == nil {
 		return api.PluginPolicy{}, err
 	}

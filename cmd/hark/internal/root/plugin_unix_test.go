@@ -160,11 +160,14 @@ func TestKuberc_decidesWhetherAPluginRuns(t *testing.T) {
 		"a bad alias first":  {kuberc: header + "aliases: 1\n---\n" + denyAll, says: refused},
 		"a bad denial first": {kuberc: denyAll + "defaults: 1\n---\n" + header, runs: true},
 		"a new field first":  {kuberc: denyAll + "aliases: [{other: 1}]\n---\n" + header, says: refused},
-		"a bad default":      {kuberc: denyAll + "defaults: [{options: [{default: true}]}]\n", says: refused},
-		"mistyped policy":    {kuberc: header + "credentialPluginPolicy: denyall\n", says: unusable},
-		"no YAML":            {kuberc: denyAll + "[", says: unusable},
-		"a missing file":     {kuberc: header, env: environment{"KUBERC": "/no/such/kuberc"}, says: unusable},
-		"turned off":         {kuberc: denyAll, env: environment{"KUBERC": "off"}, runs: true},
+		"only carriage returns": {
+			kuberc: strings.ReplaceAll(header+"aliases: 1\n---\n"+denyAll, "\n", "\r"), says: refused,
+		},
+		"a bad default":   {kuberc: denyAll + "defaults: [{options: [{default: true}]}]\n", says: refused},
+		"mistyped policy": {kuberc: header + "credentialPluginPolicy: denyall\n", says: unusable},
+		"no YAML":         {kuberc: denyAll + "[", says: unusable},
+		"a missing file":  {kuberc: header, env: environment{"KUBERC": "/no/such/kuberc"}, says: unusable},
+		"turned off":      {kuberc: denyAll, env: environment{"KUBERC": "off"}, runs: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newPluginCluster(t, "touch")
