@@ -42,7 +42,8 @@ type kubeconfigPool struct {
 
 	mu       sync.Mutex // guards the fields below, and those of the files
 	dir      *keptDir
-	config   *api.Config // the newest connection, even if it could not be written
+	config   *api.Config        // the newest connection, even if it could not be written
+	template kubeconfigTemplate // of config, or of an earlier one
 	inUse    map[*kubeconfigFile]bool
 	idle     []*kubeconfigFile // in the order of their release
 	isClosed bool
@@ -59,6 +60,10 @@ type kubeconfigFile struct {
 	// written is the pool's config at the last successful write. The pool
 	// replaces its config only by a different one, so the pointers can be compared.
 	written *api.Config
+
+	// unedited is what the file holds since that write if the program has never
+	// changed it.
+	unedited []byte
 }
 
 // Acquire implements hook.Kubeconfigs.
@@ -211,32 +216,43 @@ func (f *kubeconfigFile) write(namespace string) error {
 		return fs.ErrClosed
 	}
 
-	config := withNamespace(p.config, namespace)
-	if edited := f.load(); edited != nil {
+	unedited, err := p.template.render(p.config, namespace)
+	if err != nil {
+		return err
+	}
+
+	content := unedited
+	if edited := f.loadEdited(); edited != nil {
+		config := withNamespace(p.config, namespace)
 		maps.Copy(edited.Clusters, config.Clusters)
 		maps.Copy(edited.AuthInfos, config.AuthInfos)
 		if namespace != f.namespace {
 			maps.Copy(edited.Contexts, config.Contexts)
 		}
-		config = edited
+		content, err = clientcmd.Write(*edited)
+		if err != nil {
+			return err
+		}
 	}
 
-	content, err := clientcmd.Write(*config)
-	if err != nil {
-		return err
-	}
 	if err := p.dir.write(f.name, content); err != nil {
 		return err
 	}
 	f.namespace = namespace
 	f.written = p.config
+	f.unedited = unedited
 	return nil
 }
 
-// load returns what the file holds, or nil if it is missing or damaged. The caller
-// holds the pool's mu.
-func (f *kubeconfigFile) load() *api.Config {
-	config, err := clientcmd.Load(f.read())
+// loadEdited returns what the file holds, or nil if it is unedited, missing or
+// damaged. The caller holds the pool's mu.
+func (f *kubeconfigFile) loadEdited() *api.Config {
+	content := f.read()
+	if bytes.Equal(content, f.unedited) {
+		return nil
+	}
+
+	config, err := clientcmd.Load(content)
 	if err != nil || config.CurrentContext == "" {
 		return nil
 	}
@@ -259,13 +275,5 @@ func (f *kubeconfigFile) read() []byte {
 // isUnedited reports whether the file holds nothing but what hark has put there. The
 // caller holds the pool's mu.
 func (f *kubeconfigFile) isUnedited() bool {
-	want, err := clientcmd.Write(*withNamespace(f.written, f.namespace))
-	return err == nil && bytes.Equal(f.read(), want)
-}
-
-// withNamespace returns a copy of config whose current context has a namespace.
-func withNamespace(config *api.Config, namespace string) *api.Config {
-	config = config.DeepCopy()
-	config.Contexts[config.CurrentContext].Namespace = namespace
-	return config
+	return bytes.Equal(f.read(), f.unedited)
 }
