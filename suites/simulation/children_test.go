@@ -62,7 +62,7 @@ var operatorNames = []string{"a", "b"}
 // An action that is listed twice is drawn twice as often.
 var operatorActions = []func(o *operator, name string){
 	(*operator).editParent, (*operator).editParent, (*operator).editParent, (*operator).editParent,
-	(*operator).replaceParent, (*operator).editStatus,
+	(*operator).replaceParent, (*operator).orphanChild, (*operator).editStatus,
 	(*operator).editChild, (*operator).editChild, (*operator).releaseChild, (*operator).replaceChild,
 	(*operator).deleteChild, (*operator).deleteChild, (*operator).rotatePassword, (*operator).unlabelChild,
 	(*operator).delayEvents, (*operator).delayEvents, (*operator).loseResponse, (*operator).cutOff,
@@ -315,12 +315,14 @@ func (o *operator) checkAtRest() {
 	}
 }
 
-// takeWrites returns the number of writes since its last call.
+// takeWrites returns the number of writes since its last call. It also cancels the loss of
+// the next response, which would cost a further write.
 func (o *operator) takeWrites() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	writes := o.writes
 	o.writes = 0
+	o.losesResponse = false
 	return writes
 }
 
@@ -382,6 +384,18 @@ func (o *operator) editParent(name string) {
 }
 
 func (o *operator) replaceParent(name string) {
+	o.deleteParent(name)
+	o.editParent(name)
+}
+
+// orphanChild does what a deletion with --cascade=orphan does.
+func (o *operator) orphanChild(name string) {
+	o.deleteParent(name)
+	time.Sleep(100 * time.Millisecond)
+	o.releaseChild(name)
+}
+
+func (o *operator) deleteParent(name string) {
 	o.change(name, "delete the parent", func(ctx context.Context, parent *corev1.Pod, _ *corev1.ConfigMap) error {
 		if parent.UID == "" {
 			return nil
@@ -389,7 +403,6 @@ func (o *operator) replaceParent(name string) {
 		o.changed[name] = time.Now()
 		return o.server.Delete(ctx, parent)
 	})
-	o.editParent(name)
 }
 
 func (o *operator) editStatus(name string) {
