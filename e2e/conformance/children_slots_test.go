@@ -125,7 +125,7 @@ var childShapes = []childShape{
 	{"rbac.authorization.k8s.io/v1 RoleBinding", "roleRef: {kind: Role, name: a}", []slot{
 		{"subjects", "[]|[{kind: User, name: a}]|[{kind: User, name: a}, {kind: Group, name: b}]", optional},
 	}},
-	{"example.com/v1 Gadget", "spec: {parts: {k: x}, free: {k: 1}, ports: [{name: k, port: 1}]}", []slot{
+	{"example.com/v1 Gadget", "spec: {ratio: 1.5}", []slot{
 		{"spec/size", "0|2", optional},
 		{"spec/order", "[a]|[a, b]|[b, a]", optional},
 		{"spec/whole", "{a: x}|{a: x, b: x}", optional},
