@@ -125,6 +125,16 @@ func TestApply_repairsWhatARuleOfTheCRDRefuses(t *testing.T) {
 	o.wantSettled(text)
 }
 
+func TestApply_emptiesOneTopLevelMapAndDropsAnother(t *testing.T) {
+	const texts = "{type: object, additionalProperties: {type: string}}"
+	h := newCustomHousehold(t, realConfig(t), "data: "+texts+", options: "+texts)
+	o := h.onHark()
+	o.write("data: {a: x}\noptions: {a: x}")
+	o.write("data: {}")
+	h.want("{.data}{.options}", "{}")
+	o.wantSettled("data: {}")
+}
+
 // thingWithoutData lacks a top-level field of its kind.
 type thingWithoutData struct {
 	metav1.ObjectMeta `json:"metadata"`

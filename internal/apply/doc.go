@@ -14,6 +14,7 @@
 //	dropped.go   prepares the fields that an apply would not drop as users expect
 //	             (the apply)
 //	repair.go    removes the fields that contradict the configuration, after a 422
+//	emptied.go   writes by a patch what the server refuses to empty by an apply
 //	leftover.go  removes the items that a change of the CRD has left without an owner
 //	takeover.go  makes the field manager the owner of what it has applied
 //

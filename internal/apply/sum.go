@@ -19,6 +19,7 @@ import (
 // values are atomic and which fields identify the items of a list, and managedFields
 // show both.
 type sum struct {
+	live           map[string]any
 	config, merged *typed.TypedValue
 
 	// fields are those of merged. protected are those that no repair may remove.
@@ -100,7 +101,7 @@ func newSum(live, given map[string]any, layout *fieldpath.Set, owners *fieldOwne
 		return nil, err
 	}
 
-	s := &sum{config: config, merged: merged}
+	s := &sum{live: live, config: config, merged: merged}
 	if s.fields, err = merged.ToFieldSet(); err != nil {
 		return nil, err
 	}
@@ -144,6 +145,9 @@ func (s *sum) without(fields []fieldpath.Path) (map[string]any, error) {
 
 	object, _ := rest.AsValue().Unstructured().(map[string]any)
 	values := map[string]any{}
+	for name := range s.live {
+		values["/"+name] = nil // which removes a field that the configuration has dropped
+	}
 	for name, value := range object {
 		values["/"+name] = value
 	}
