@@ -188,7 +188,7 @@ func TestUse_logsOnceIfItLacksTheLowPeak(t *testing.T) {
 		w.Start()
 		time.Sleep(time.Hour)
 		want := "0"
-		if w.IsUnwrapped {
+		if w.IsUnwrapped && !w.IsByWrap {
 			want = "1"
 		}
 		contract.Expect(w, want, w.Logged.TakeCount(text))

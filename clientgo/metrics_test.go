@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -116,7 +117,7 @@ func TestUse_feedsTheMetricsOfANamedFactory(t *testing.T) {
 func TestUse_labelsItsMetricsAsTheFactoryWould(t *testing.T) {
 	for _, b := range []contract.Backend{contract.Wrapped[0], contract.Fakes[0]} {
 		names := map[string][]string{}
-		for _, way := range []string{"client-go", "Use", "Use of a wrapper"} {
+		for _, way := range []string{"client-go", "Use", "Use of a wrapper", "Wrap"} {
 			contract.RunInBubble(t, b.Title+"/"+way, func(t *testing.T) {
 				w := contract.NewWorld(t, b, contract.ClientGo)
 				globalRegistry().take()
@@ -126,7 +127,9 @@ func TestUse_labelsItsMetricsAsTheFactoryWould(t *testing.T) {
 				if way == "Use of a wrapper" {
 					client = struct{ typedcorev1.EndpointsInterface }{client}
 				}
-				if way != "client-go" {
+				if way == "Wrap" {
+					w.Factory = harkinformers.Wrap(w.Factory)
+				} else if way != "client-go" {
 					rig.Must(t, clientgo.Use(w.Factory, client, nil))
 				}
 				w.Factory.Core().V1().Endpoints().Informer()
@@ -137,6 +140,7 @@ func TestUse_labelsItsMetricsAsTheFactoryWould(t *testing.T) {
 
 		rig.WantEqual(t, len(names["client-go"]), 6)
 		rig.WantEqual(t, names["Use"], names["client-go"])
+		rig.WantEqual(t, names["Wrap"], names["client-go"])
 		rig.WantEqual(t, names["Use of a wrapper"], names["client-go"])
 	}
 }

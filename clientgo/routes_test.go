@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -24,6 +25,7 @@ import (
 // informer transforms the first objects while the rest of the list is still on its way.
 func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 	for route, isLow := range map[string]struct{ withStreaming, without bool }{
+		"Wrap":                   {true, true},
 		"Use":                    {true, true},
 		"ListWatch":              {true, true},
 		"without WrapConfig":     {true, false},
@@ -71,6 +73,8 @@ func informerByRoute(w *contract.World, route string) cache.SharedIndexInformer 
 
 	var lw cache.ListerWatcher
 	switch route {
+	case "Wrap":
+		return harkinformers.Wrap(informers.NewSharedInformerFactory(original, 0)).Core().V1().ConfigMaps().Informer()
 	case "Use", "Use of a wrapper":
 		// The factory's own client need not come from WrapConfig.
 		factory := informers.NewSharedInformerFactory(original, 0)

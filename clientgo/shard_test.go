@@ -60,11 +60,13 @@ func expectOnlyTheShard(w *contract.World, start func()) {
 // it may leave a goroutine behind, which fails a test in virtual time.
 func TestFactory_cachesOnlyItsShard(t *testing.T) {
 	for _, b := range contract.Backends {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
-			w.Build("", nil, informers.WithShardSelector(halfOfTheNamespaces))
-			expectOnlyTheShard(w, func() { w.Start() })
-		})
+		for name, way := range map[string]contract.Implementation{"Use": contract.Hark, "Wrap": contract.HarkByWrap} {
+			contract.RunInBubble(t, name+"/"+b.Title, func(t *testing.T) {
+				w := contract.NewWorld(t, b, way)
+				w.Build("", nil, informers.WithShardSelector(halfOfTheNamespaces))
+				expectOnlyTheShard(w, func() { w.Start() })
+			})
+		}
 	}
 }
 

@@ -173,7 +173,11 @@ func parseKey(key string) watch.Key {
 	return watch.Key{Name: key}
 }
 
-func (x indexer) List() []any        { return x.valuesOf(x.all()) }
+func (x indexer) List() []any {
+	x.informer.mayHaveListerRead.Store(true)
+	return x.valuesOf(x.all())
+}
+
 func (x indexer) ListKeys() []string { return keysOf(x.all()) }
 
 func (x indexer) ByIndex(name, value string) ([]any, error) {
@@ -195,6 +199,10 @@ func (x indexer) IndexKeys(name, value string) ([]string, error) {
 }
 
 func (x indexer) Index(name string, obj any) ([]any, error) {
+	if name == cache.NamespaceIndex {
+		x.informer.mayHaveListerRead.Store(true)
+	}
+
 	f, err := x.informer.indexFunc(name)
 	if err != nil {
 		return nil, err
@@ -252,8 +260,12 @@ func (x indexer) find(index string, values ...string) ([]*wire.Object, error) {
 
 // List returns what cache.ListAllByNamespace finds. If the indexer is Hark's,
 // List applies the selector to the stored bytes, and so decodes only the
-// objects that it returns.
+// objects that it returns. That includes an indexer whose method Unwrap returns Hark's.
 func List(from cache.Indexer, namespace string, selector labels.Selector) (values []any, err error) {
+	if wrapper, isWrapper := from.(interface{ Unwrap() cache.Indexer }); isWrapper {
+		from = wrapper.Unwrap()
+	}
+
 	x, isHarks := from.(indexer)
 	if !isHarks {
 		err = cache.ListAllByNamespace(from, namespace, selector, func(value any) {

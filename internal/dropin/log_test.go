@@ -122,6 +122,29 @@ func TestInformer_logsEachEventOfTheWrongType(t *testing.T) {
 	})
 }
 
+func TestInformer_suggestsNoListWhereItIsNoHelp(t *testing.T) {
+	for name, way := range map[string]contract.Implementation{"List": contract.Hark, "Wrap": contract.HarkByWrap} {
+		contract.RunInBubble(t, name, func(t *testing.T) {
+			w := contract.NewWorld(t, contract.Fakes[0], way)
+			for n := range 300 {
+				w.Put(fmt.Sprint("o", n, "=", n))
+			}
+			w.Start()
+
+			for range 20 {
+				rig.Must(t, rig.ErrorOf(clientgo.List[corev1.ConfigMap](w.Store, "", labels.Everything())))
+				if w.IsByWrap {
+					w.Store.List()
+				}
+				time.Sleep(20 * time.Second)
+			}
+			logged := strings.Join(w.Logged.Take(), "")
+			contract.Expect(t, "true false",
+				strings.Contains(logged, "stay decoded"), strings.Contains(logged, "clientgo.List"))
+		})
+	}
+}
+
 func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Fakes[0], contract.Hark)

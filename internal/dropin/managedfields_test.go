@@ -1,32 +1,17 @@
-//go:build clientgo38
-
 package dropin_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/features"
-	featurestesting "k8s.io/client-go/features/testing"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
-
-// dropping returns a config with DropManagedFields. harktest ignores that wish, as
-// an older server does.
-func dropping(t *testing.T, config *rest.Config) *rest.Config {
-	featurestesting.SetFeatureDuringTest(t, features.ManagedFieldsOptOutClient, true)
-	config = rest.CopyConfig(config)
-	config.DropManagedFields = true
-	return config
-}
 
 // managedFieldsOf says for each cached object whether it has managedFields.
 func managedFieldsOf(w *contract.World) map[string]bool {
@@ -38,7 +23,11 @@ func managedFieldsOf(w *contract.World) map[string]bool {
 }
 
 func TestInformer_dropsManagedFieldsIfItsClientWould(t *testing.T) {
-	contract.OnBoth(t, slices.Concat(contract.Wrapped, contract.WithOwnWrites), func(w *contract.World) {
+	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
+		isDecodedByClient := !w.IsHark || w.IsUnwrapped && !w.IsByWrap
+		if isDecodedByClient && !canDropManagedFields {
+			w.Skip("this version of client-go has no DropManagedFields")
+		}
 		trackManagedFields(w)
 		whole := w.Config
 		w.Connect(dropping(w.T, whole))

@@ -41,7 +41,9 @@ var layers = [][]string{
 	{"internal/informer/listwatch", "internal/encoding/copies"},
 	{"internal/factory", "internal/encoding/decoded"},
 	{"informer", "internal/dropin"},
+	{"internal/dropin/generated"},
 	{"clientgo"},
+	{"clientgo/harkinformers/..."},
 
 	// Observers, and the drop-in for controller-runtime. It lies below Hark's own
 	// controller and elector, so that its users link neither.

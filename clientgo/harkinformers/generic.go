@@ -1,0 +1,58 @@
+package harkinformers
+
+import (
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/gocampus/hark/internal/dropin"
+)
+
+// A lister of client-go takes every object of a namespace from the indexer before it
+// applies the selector, so Hark would have to decode them all. These types override
+// List for the result of ForResource. The generated ones do so for each typed lister.
+
+type genericInformer struct{ informers.GenericInformer }
+
+func (i genericInformer) Lister() cache.GenericLister {
+	return genericLister{i.GenericInformer.Lister(), i.Informer().GetIndexer()}
+}
+
+type genericLister struct {
+	cache.GenericLister
+	indexer cache.Indexer
+}
+
+func (l genericLister) List(selector labels.Selector) ([]runtime.Object, error) {
+	return list[runtime.Object](l.indexer, "", selector)
+}
+
+func (l genericLister) ByNamespace(namespace string) cache.GenericNamespaceLister {
+	return genericNamespaceLister{l.GenericLister.ByNamespace(namespace), l.indexer, namespace}
+}
+
+type genericNamespaceLister struct {
+	cache.GenericNamespaceLister
+	indexer   cache.Indexer
+	namespace string
+}
+
+func (l genericNamespaceLister) List(selector labels.Selector) ([]runtime.Object, error) {
+	return list[runtime.Object](l.indexer, l.namespace, selector)
+}
+
+// list is the List of all listers. Like client-go's, it returns nil if nothing
+// matches, and panics if a transform has changed the type of an object.
+func list[T runtime.Object](indexer cache.Indexer, namespace string, selector labels.Selector) ([]T, error) {
+	found, err := dropin.List(indexer, namespace, selector)
+	if len(found) == 0 {
+		return nil, err
+	}
+
+	objects := make([]T, len(found))
+	for at, value := range found {
+		objects[at] = value.(T)
+	}
+	return objects, err
+}
