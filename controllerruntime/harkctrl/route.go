@@ -101,6 +101,9 @@ type routingIndexer struct {
 	informer *dropin.SharedIndexInformer
 }
 
+// Unwrap lets clientgo.List find Hark's indexer, and so its index of labels.
+func (x routingIndexer) Unwrap() toolscache.Indexer { return x.Indexer }
+
 func (x routingIndexer) GetByKey(key string) (item any, exists bool, err error) {
 	if strings.HasSuffix(key, routeName) {
 		return nil, false, routeError{x.informer}
