@@ -15,7 +15,7 @@ import (
 // benchmark sends that process a client.Job as JSON, so the fields here must
 // have the same names as those of client.Job.
 type Job struct {
-	Side       string // how to run the controllers: ClientGo, Hark or HarkList
+	Side       string // how to run the controllers: ClientGo, Hark, HarkList or HarkWrap
 	Kubeconfig []byte
 	Rollouts   Plan
 }

@@ -28,6 +28,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/internal/testing/flaky"
 )
 
@@ -36,6 +37,7 @@ const (
 	ClientGo = "client-go"
 	Hark     = "hark"      // with clientgo.Use and clientgo.ReadYourWrites
 	HarkList = "hark-list" // also with clientgo.List behind the lister of pods
+	HarkWrap = "hark-wrap" // with harkinformers.Wrap, and no other change
 )
 
 // resync is the default of kube-controller-manager's --min-resync-period.
@@ -68,8 +70,8 @@ type Side struct {
 // it has returned.
 type StartFunc func(ctx context.Context, s *Side) error
 
-// Start starts a side, and waits until its caches have synced. way is ClientGo,
-// Hark or HarkList.
+// Start starts a side, and waits until its caches have synced. way is one of the
+// ways above.
 func Start(ctx context.Context, config *rest.Config, way string, start StartFunc) (*Side, error) {
 	s := &Side{Name: way + "-" + rand.String(5)}
 	if err := s.connect(config, way); err != nil {
@@ -92,14 +94,14 @@ func Start(ctx context.Context, config *rest.Config, way string, start StartFunc
 	return s, ctx.Err()
 }
 
-// connect sets s.Client. On Hark, the client is made from a config of
+// connect sets s.Client. For Hark and HarkList, the client is made from a config of
 // clientgo.ReadYourWrites, so that the informers see its writes without waiting for
 // the watch.
 func (s *Side) connect(config *rest.Config, way string) error {
 	config = rest.CopyConfig(config)
 	config.ContentType = runtime.ContentTypeProtobuf
 	config.Wrap(flaky.Intercept(s.countResponse))
-	if way != ClientGo {
+	if way == Hark || way == HarkList {
 		config = clientgo.ReadYourWrites(config)
 	}
 
@@ -121,7 +123,11 @@ func (s *Side) setUpInformers(way string) (informers.SharedInformerFactory, erro
 	s.Factory = informers.NewSharedInformerFactoryWithOptions(client, resync, strip,
 		informers.WithTweakListOptions(selectOwn))
 
-	if way != ClientGo {
+	switch way {
+	case HarkWrap:
+		podFactory = harkinformers.Wrap(podFactory)
+		s.Factory = harkinformers.Wrap(s.Factory)
+	case Hark, HarkList:
 		err := errors.Join(
 			clientgo.Use(podFactory, client.CoreV1().Pods(""), nil),
 			clientgo.Use(s.Factory, client.AppsV1().Deployments(""), selectOwn),

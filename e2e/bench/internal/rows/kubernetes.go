@@ -27,6 +27,7 @@ func kubernetesGroup(s Scale) Group {
 	}
 
 	peer := side{rollouts.ClientGo, "Kubernetes' controllers on client-go"}
+	wrapped := side{rollouts.HarkWrap, "with `harkinformers.Wrap`"}
 	unchanged := side{rollouts.Hark, "on `clientgo` with `ReadYourWrites`"}
 	withList := side{rollouts.HarkList, "with `ReadYourWrites` and `clientgo.List`"}
 
@@ -42,6 +43,10 @@ func kubernetesGroup(s Scale) Group {
 		job:     client.Job{Set: pods, Rollouts: plan},
 		measure: (*Runner).measureKubernetes,
 		rows: []row{
+			{name: "kube-wrap-heap", value: heap, peer: peer, ours: wrapped},
+			{name: "kube-wrap-rss", value: rss, peer: peer, ours: wrapped},
+			{name: "kube-wrap-rollout", value: frequent, peer: peer, ours: wrapped},
+			{name: "kube-wrap-rollout-rare", value: rare, peer: peer, ours: wrapped},
 			{name: "kube-heap", value: heap, peer: peer, ours: unchanged},
 			{name: "kube-rss", value: rss, peer: peer, ours: unchanged},
 			{name: "kube-rollout", value: frequent, peer: peer, ours: unchanged},
