@@ -28,8 +28,8 @@ func TestExercises_failUntilTheyAreSolved(t *testing.T) {
 		t.Errorf("solved: %v\n%s", err, out)
 	}
 	solved["03_watch/solution.go"] = strings.NewReplacer(
-		"import (", `import ("github.com/gocampus/hark/clientgo"`,
-		"return factory", "_ = clientgo.Use(factory, client.CoreV1().Pods(namespace), nil); return factory",
+		"import (", `import ("github.com/gocampus/hark/clientgo/harkinformers"`,
+		"return factory", "factory = harkinformers.Wrap(factory); return factory",
 	).Replace(solved["03_watch/solution.go"])
 	if out, err := testExercises(t, solved, "-v", "./...", "-hark"); err != nil || !strings.Contains(out, "PASS: TestBuildInformer_onHark") {
 		t.Errorf("on Hark: %v\n%s", err, out)

@@ -14,16 +14,15 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 )
 
-// buildHarkInformer is BuildInformer with one more call.
-// buildHarkInformer 只比 BuildInformer 多一次调用。
+// buildHarkInformer is BuildInformer with one more line.
+// buildHarkInformer 只比 BuildInformer 多一行。
 func buildHarkInformer(client kubernetes.Interface, namespace string) (cache.SharedIndexInformer, error) {
 	factory := informers.NewSharedInformerFactoryWithOptions(client, resyncPeriod, informers.WithNamespace(namespace))
-	if err := clientgo.Use(factory, client.CoreV1().Pods(namespace), nil); err != nil {
-		return nil, err
-	}
+	factory = harkinformers.Wrap(factory)
 	return factory.Core().V1().Pods().Informer(), nil
 }
 
@@ -39,7 +38,7 @@ func TestChapter_runsOnClientGo(t *testing.T) {
 func TestChapter_runsOnHark(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := harktest.StartWith(t, harktest.Options{InMemory: true})
-		pods, err := buildHarkInformer(kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config())), "default")
+		pods, err := buildHarkInformer(kubernetes.NewForConfigOrDie(server.Config()), "default")
 		must(t, err)
 		runChapter(t, server, pods, clientgo.NewQueue("", workqueue.DefaultTypedControllerRateLimiter[string]()))
 	})

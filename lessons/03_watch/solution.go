@@ -77,11 +77,10 @@ func Summarize(events []string) []PodEvent {
 }
 
 // BuildInformer returns client-go's informer for the pods of a namespace, with a
-// resync every resyncPeriod. The caller must run it. The error is always nil
-// here. The exercise needs that result once it calls clientgo.Use.
+// resync every resyncPeriod. The caller must run it. The error is always nil.
 //
 // BuildInformer 返回 client-go 的 Pod informer，每隔 resyncPeriod 做一次 resync，由调用者启动。
-// 这里的 error 总是 nil；练习里调用 clientgo.Use 之后才用得上。
+// 返回的 error 总是 nil。
 func BuildInformer(
 	client kubernetes.Interface, namespace string,
 ) (cache.SharedIndexInformer, error) {

@@ -18,7 +18,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/lessons/internal/cluster"
 	"github.com/gocampus/hark/lessons/internal/exercise"
 )
@@ -62,9 +61,7 @@ func main() {
 		log.Fatal(err)
 	}
 
-	// WrapConfig is for Hark's informer, and has no effect on that of client-go.
-	// WrapConfig 供 Hark 的 informer 使用，不影响 client-go 的。
-	client, err := kubernetes.NewForConfig(clientgo.WrapConfig(config))
+	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 )
 
 // Exercise 1: write the four functions below, until "go test -tags exercise"
@@ -23,7 +23,7 @@ var (
 	_ = strings.ToUpper
 	_ = time.Second
 	_ = informers.WithNamespace
-	_ = clientgo.WrapConfig
+	_ = harkinformers.Wrap
 )
 
 // EventType is the type of a watch event.
@@ -67,11 +67,11 @@ func Summarize(events []string) []PodEvent {
 }
 
 // BuildInformer returns an informer for the pods of a namespace, with a resync
-// every 30 seconds. When all four exercises pass, add a call of clientgo.Use here
-// to switch to Hark's informer.
+// every 30 seconds. When all four exercises pass, switch to Hark's informer by
+// passing the factory through harkinformers.Wrap.
 //
 // BuildInformer 返回监听一个命名空间的 Pod 的 informer，resync 周期为 30 秒。
-// 做完四个练习后，在这里加一次 clientgo.Use，换成 Hark 的 informer。
+// 做完四个练习后，用 harkinformers.Wrap 包装工厂，换成 Hark 的 informer。
 func BuildInformer(client kubernetes.Interface, namespace string) (cache.SharedIndexInformer, error) {
 	return nil, nil // exercise 1 / 练习 1
 }

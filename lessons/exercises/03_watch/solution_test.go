@@ -66,7 +66,7 @@ func TestBuildInformer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	informer, err := BuildInformer(kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config())), "default")
+	informer, err := BuildInformer(kubernetes.NewForConfigOrDie(server.Config()), "default")
 	if err != nil || informer == nil {
 		t.Fatalf("BuildInformer 返回 %v, %v。提示：informers.NewSharedInformerFactoryWithOptions(…).Core().V1().Pods().Informer()", informer, err)
 	}
@@ -115,7 +115,7 @@ func TestBuildInformer_onHark(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(informer.GetStore().ListKeys()) == 0 {
-		t.Skip("缓存里还没有刚创建的 Pod：这是 client-go 的 informer。提示：在 Informer() 之前调用 clientgo.Use(factory, client.CoreV1().Pods(namespace), nil)")
+		t.Skip("缓存里还没有刚创建的 Pod：这是 client-go 的 informer。提示：在 Informer() 之前加上 factory = harkinformers.Wrap(factory)")
 	}
 	pass(t, "Hark 的 informer 验证通过")
 }
