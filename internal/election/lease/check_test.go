@@ -272,7 +272,8 @@ func (p *process) send(now time.Time, with mutation) bool {
 		m.record.Layout = m.layout
 	}
 
-	p.call.request, _ = m.NextRequest(now)
+	attempt, _ := m.NextRequest(now)
+	p.call.request = attempt.Request
 	m.record.Layout = layout
 	m.runs = runs
 
@@ -389,14 +390,14 @@ func (w *world) ordered(order ...int) key {
 		m := &p.machine
 		waits := m.expiresAfter > 0 && !m.IsRecordedHolder()
 		record(m.record)
-		flag(m.record.Version == w.lease.Version, m.record.Missing, m.mustRead,
+		flag(m.record.Version == w.lease.Version, m.record.Missing, m.certainty != known,
 			m.notReady, m.draining, m.runs > 0, m.hasWritten, waits)
 		age(m.renewalSeen, waits, modelTimes.Duration)
 		age(m.lastRead, true, modelTimes.Retry)
 		put(byte(m.pending.Action))
 		age(m.lastWrite, m.pending.Action != None, modelTimes.Retry)
 		age(m.lastAcquire, true, modelTimes.Deadline)
-		flag(m.isOutdated)
+		flag(m.certainty == outdated, m.hasConflicted)
 		age(m.firstAcquire, !m.holdsFrom.IsZero() && m.firstAcquire.Before(m.lastAcquire), modelTimes.Deadline)
 		age(m.holdsFrom, true, modelTimes.Deadline)
 		age(m.currentAt, !m.lastAcquire.IsZero() && m.currentAt.After(m.holdsFrom), modelTimes.Deadline)

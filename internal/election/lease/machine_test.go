@@ -21,7 +21,8 @@ func (m *Machine) answer(now time.Time, r Record) {
 // nextWatched is NextRequest for a machine that trusts its watch, and so does not poll.
 func (m *Machine) nextWatched(now time.Time) (Request, time.Time) {
 	m.lastWatchEvent = now.Add(time.Hour)
-	return m.NextRequest(now)
+	attempt, next := m.NextRequest(now)
+	return attempt.Request, next
 }
 
 // acquire lets m write itself into the Lease. The request is sent at one time, and answered at
@@ -64,18 +65,18 @@ func TestMachine_countsFromTheTimeOfTheRequest(t *testing.T) {
 func TestMachine_repeatsARenewalBeforeItsTimeRunsOut(t *testing.T) {
 	m, _ := holder(t)
 	m.SetLatency(5 * time.Second)
-	renewal, _ := m.nextWatched(at(5))
+	renewal, _ := m.NextRequest(at(5))
 
 	// With this latency, the next attempt would be due at 12, after the deadline of 10.
 	if _, next := m.nextWatched(at(6)); next != at(8) {
 		t.Errorf("the next request is due at %v; want %v", next, at(8))
 	}
-	if m.IsLastChance(renewal) {
+	if renewal.IsBackup || renewal.IsLastChance {
 		t.Error("the first attempt counts as the last chance")
 	}
 
-	again, _ := m.nextWatched(at(8))
-	if renewal.Action != Acquire || again != renewal || !m.IsLastChance(again) {
+	again, _ := m.NextRequest(at(8))
+	if want := (Attempt{renewal.Request, true, true}); renewal.Action != Acquire || again != want {
 		t.Errorf("got %+v; want a last repetition of the renewal %+v", again, renewal)
 	}
 }
@@ -88,8 +89,8 @@ func TestMachine_takesALateRenewalForTheLastChanceOnlyAfterATimeout(t *testing.T
 		if hasTimedOut {
 			m.HandleTimeout(at(8))
 		}
-		if next, _ := m.nextWatched(at(8)); m.IsLastChance(next) != hasTimedOut {
-			t.Errorf("after a timeout: %t; IsLastChance(%+v) is not the same", hasTimedOut, next)
+		if next, _ := m.NextRequest(at(8)); next.IsLastChance != hasTimedOut {
+			t.Errorf("after a timeout: %t; IsLastChance of %+v is not the same", hasTimedOut, next)
 		}
 	}
 }
