@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/view"
 )
 
@@ -58,7 +59,7 @@ func singularName(resource *metav1.APIResource) string {
 // kind from protobuf.
 func hasProtobuf(gvk schema.GroupVersionKind) bool {
 	object, err := scheme.Scheme.New(gvk)
-	return err == nil && view.HasOwnUnmarshal(reflect.TypeOf(object).Elem())
+	return err == nil && protobuf.PlanFor(reflect.TypeOf(object).Elem()).IsObject()
 }
 
 // NoKindError is returned if the server does not have a kind. Its text is that

@@ -3,6 +3,7 @@ package replicas_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -120,31 +121,62 @@ func startLaggingStandby(t *testing.T, w rig.Rig, everyReplica bool) (stopLeader
 }
 
 func TestLead_beginsWithCurrentCaches(t *testing.T) {
-	// Lead waits for about 15 s. Two lists must fit into that, because the controller's own
-	// catch-up may have begun one a moment too early for Lead.
-	const slowList = 7 * time.Second
-
+	refusal := func(code int) harktest.Fault { return harktest.Fault{Resource: "configmaps", Code: code} }
 	for name, c := range map[string]struct {
 		fault harktest.Fault
-		want  string
+		lasts time.Duration
+		// These are the reads after two minutes, and those in the next four.
+		want, wantLater string
 	}{
-		"healthy": {harktest.Fault{Resource: "secrets", Code: http.StatusForbidden}, "new"},
-		"slow":    {harktest.Fault{Resource: "configmaps", Delay: slowList}, "new"},
-		"failing": {harktest.Fault{Resource: "configmaps", Code: http.StatusForbidden}, "not synced"},
+		"healthy":   {harktest.Fault{Resource: "secrets", Code: http.StatusForbidden}, time.Hour, "new", ""},
+		"slow":      {harktest.Fault{Resource: "configmaps", Delay: 20 * time.Second}, time.Hour, "new", ""},
+		"throttled": {refusal(http.StatusTooManyRequests), 30 * time.Second, "new", ""},
+		"failing":   {refusal(http.StatusForbidden), time.Hour, "", "not synced"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, everyReplica := range []bool{false, true} {
 				synctest.Test(t, func(t *testing.T) {
 					w := rig.New(t)
 					stopLeader, read := startLaggingStandby(t, w, everyReplica)
-					w.Inject(c.fault)
+					time.AfterFunc(c.lasts, w.Inject(c.fault))
 					rig.Must(t, stopLeader())
-					rig.Settle(time.Minute)
+					rig.Settle(2 * time.Minute)
 					read.Want(t, c.want)
+					rig.Settle(4 * time.Minute)
+					read.Want(t, c.wantLater)
 				})
 			}
 		})
 	}
+}
+
+// Reconciles of the primary kind go on while a related one is stale, but Lead is not repeated.
+func TestLead_waitsForAThrottledRelatedKind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		leader := newProcess(w)
+		leader.add("c", false, func(context.Context) {})
+		stopLeader := rig.Start(t, leader)
+		rig.Settle(time.Second)
+
+		standby := newProcess(w)
+		c := hark.New(standby.Manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+		})
+		rig.Start(t, standby)
+		<-c.Synced()
+
+		var read rig.Lines
+		go func() {
+			_ = standby.elector.Lead(t.Context(), func(ctx context.Context, _ int) {
+				read.Add(fmt.Sprint(rig.ErrorOf(hark.List[corev1.Secret](ctx, c.Cache()))))
+			})
+		}()
+		time.AfterFunc(10*time.Second, w.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusTooManyRequests}))
+		rig.Must(t, stopLeader())
+		rig.Settle(time.Minute)
+		read.Want(t, "<nil>")
+	})
 }
 
 // The work may be what a controller waits for, such as installing its CRD.

@@ -126,6 +126,8 @@ func (s *shardsChecker) findOutdatedKeys() []string {
 			key := keyOf(&object)
 			want := describeInputs(&object, &secret)
 			switch ofKey := reconciles[key]; {
+			case object.GetDeletionTimestamp() != nil && object.GetLabels()["selected"] != "true":
+				// The finalizer stays until the object is selected again.
 			case object.GetDeletionTimestamp() != nil:
 				found = append(found, fmt.Sprintf("%s is still terminating", key))
 			case len(ofKey) == 0:

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 )
@@ -29,7 +29,7 @@ func fieldsAs(kind kube.Kind, object *wire.Object, goType reflect.Type) (map[str
 	}
 
 	// Protobuf knows no empty lists, and no kinds inside an object.
-	if message, ok := typed.(protobufMessage); ok && object.Encoding() == wire.JSON && view.HasOwnUnmarshal(goType) {
+	if message, ok := typed.(protobufMessage); ok && object.Encoding() == wire.JSON && protobuf.PlanFor(goType).IsObject() {
 		encoded, err := message.Marshal()
 		if err != nil {
 			return nil, err

@@ -8,7 +8,7 @@ import (
 
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 
-	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 )
 
 // A new version of a CRD may turn an atomic list into a map or a set. The manager owned
@@ -20,7 +20,7 @@ import (
 // noteFormerFields remembers the manager's fields in a custom resource before the first
 // apply, unless the cache has dropped them.
 func (w *write) noteFormerFields() {
-	isBuiltIn := view.HasOwnUnmarshal(w.goType) && w.goType != metadataType
+	isBuiltIn := protobuf.PlanFor(w.goType).IsObject() && w.goType != metadataType
 	if isBuiltIn || w.formerFields != nil {
 		return
 	}

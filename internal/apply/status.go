@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
-	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -173,7 +173,7 @@ func (c *Client) UpdateStatus(ctx context.Context, s *Status, manager string, ca
 // beside the metadata, the spec and the status, because the Go type of a custom resource
 // may lack them. The server would keep their values, but would take them from their owners.
 func (s *Status) addUnknownFields(ctx context.Context, at endpoint, body map[string]any, stored *wire.Object) error {
-	if s.goType == unstructuredType || view.HasOwnUnmarshal(s.goType) {
+	if s.goType == unstructuredType || protobuf.PlanFor(s.goType).IsObject() {
 		return nil
 	}
 

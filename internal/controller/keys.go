@@ -24,14 +24,6 @@ func (c *Controller) Requeue(k Key, after time.Duration) {
 // for it.
 func (c *Controller) RequeueAll() { c.mapper.requeueAll() }
 
-// ResetTries makes a running reconcile the first try of its key, and resets the
-// key's backoff. A layer calls it when the key moves on to different work, such
-// as the finalizer's cleanup after a deletion.
-func (c *Controller) ResetTries(r *Reconcile) {
-	c.pool.Queue().Forget(r.Key)
-	r.Tries = 1
-}
-
 // IsParked reports whether a key is parked: it has failed for good, and is not
 // retried until something changes.
 func (c *Controller) IsParked(k Key) bool { return c.pool.IsParked(k) }

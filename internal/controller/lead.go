@@ -146,6 +146,6 @@ func (c *Controller) endTerm(t *Term) {
 	}
 }
 
-// CatchUp is the catch-up for a leader's work other than reconciles. Afterwards
-// each cache is current, or refuses reads until it is.
+// CatchUp is the catch-up for a leader's work other than reconciles. Afterwards each
+// cache is current, unless it has not synced yet, or its fault has reached FaultLimit.
 func (c *Controller) CatchUp(ctx context.Context) { c.catchUps.runForOtherWork(ctx) }

@@ -29,7 +29,7 @@ import (
 
 // listedObject is an object of a primary source.
 type listedObject struct {
-	source *Source
+	source *addedSource
 	object *wire.Object
 }
 
@@ -55,7 +55,7 @@ func (m *mapper) enqueueListed(all []listedObject, reason telemetry.Reason) {
 	})
 
 	// The causes of one source share one copy of its kind.
-	kinds := map[*Source]*kube.Kind{}
+	kinds := map[*addedSource]*kube.Kind{}
 	for _, listed := range all {
 		s := listed.source
 		if kinds[s] == nil {
@@ -176,7 +176,7 @@ func (m *mapper) enqueueMappedKeysOfNewTerms(ctx context.Context) {
 // returns the error of the mapping, which may still have returned some keys. A
 // mapping that fails is retried later.
 func (m *mapper) enqueueKeysOf(
-	s *Source, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
+	s *addedSource, object *wire.Object, reason telemetry.Reason, wanted func(Key) bool,
 ) error {
 	kind := new(s.Selection.Kind())
 	e := InitialEvent(object)

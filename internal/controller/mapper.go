@@ -67,7 +67,6 @@ func (m *mapper) run(ctx context.Context) {
 			loops.Go(func() { m.requeueAtLateSync(ctx, s) })
 		}
 	}
-	m.forgetRecentKeys(ctx)
 	loops.Wait()
 }
 
@@ -75,7 +74,7 @@ func (m *mapper) run(ctx context.Context) {
 // added. handleEvent ignores the initial events of its objects, so all keys are
 // queued once it has synced. A source with MapsToReaders needs no such help,
 // because the reconciles that have tried to read it are already waiting for it.
-func (m *mapper) requeueAtLateSync(ctx context.Context, s *Source) {
+func (m *mapper) requeueAtLateSync(ctx context.Context, s *addedSource) {
 	if !s.MapsToReaders && s.Informer.WaitSync(ctx) == nil {
 		m.requeueAll()
 	}

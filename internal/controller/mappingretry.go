@@ -17,7 +17,7 @@ import (
 
 // mappedObject identifies an object of a secondary source.
 type mappedObject struct {
-	source *Source
+	source *addedSource
 	key    watch.Key
 }
 
@@ -45,7 +45,7 @@ const (
 // not nil. wanted selects the keys that needed a reconcile, of which the caller
 // has queued those that the mapping returned.
 func (m *mapper) noteMapping(
-	s *Source, objectKey watch.Key, wanted func(Key) bool, keys []Key, err error,
+	s *addedSource, objectKey watch.Key, wanted func(Key) bool, keys []Key, err error,
 ) {
 	hasFailed := err != nil
 	hasResult := hasFailed || len(keys) > 0

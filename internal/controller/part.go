@@ -29,12 +29,12 @@ import (
 
 // Part is a namespace or a shard of one primary source.
 type Part struct {
-	source *Source
+	source *addedSource
 	name   string
 }
 
 // partOf returns the part of a primary source to which a namespace belongs.
-func (s *Source) partOf(namespace string) Part {
+func (s *addedSource) partOf(namespace string) Part {
 	return Part{source: s, name: s.Informer.PartOf(namespace)}
 }
 
@@ -85,7 +85,7 @@ func (set *sourceSet) neededInformers(p Part) []*informer.Informer {
 // That is so if s has not synced or cannot list the part, provided that
 // reconciles read s. Such a read fails until s can answer, so only the keys
 // that need s wait for it.
-func (s *Source) isLeftOutOf(p Part) bool {
+func (s *addedSource) isLeftOutOf(p Part) bool {
 	if isReadByReconcile := s.Form != nil; !isReadByReconcile {
 		return false
 	}
@@ -96,7 +96,7 @@ func (s *Source) isLeftOutOf(p Part) bool {
 // until unpin is called. If one of them lacks it, ok is false and nothing is
 // pinned. primary is the source that selects the key. If it is nil, there is
 // nothing to pin.
-func (set *sourceSet) pinNamespace(primary *Source, k Key) (unpin func(), ok bool) {
+func (set *sourceSet) pinNamespace(primary *addedSource, k Key) (unpin func(), ok bool) {
 	unpin = func() {}
 	if primary == nil {
 		return unpin, true

@@ -60,11 +60,11 @@ func (r *readiness) run(ctx context.Context) {
 // report tells the Elector whether the controller is ready, and returns the
 // failing sources. It returns them even if it reports the controller as ready
 // in spite of them.
-func (r *readiness) report() []*Source {
+func (r *readiness) report() []*addedSource {
 	failing, problem := r.failingSources()
 	r.listFailure.record(failing, problem)
 	if problem == nil && r.listFailure.stillApplies() {
-		failing = []*Source{r.listFailure.source}
+		failing = []*addedSource{r.listFailure.source}
 		problem = r.listFailure.problem
 	}
 
@@ -80,7 +80,7 @@ func (r *readiness) report() []*Source {
 // tryToRecover refreshes the failing sources if a Lease is vacant. While another
 // process does the work they are left to their backoff, because a refresh after
 // an outage takes a list.
-func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
+func (r *readiness) tryToRecover(ctx context.Context, failing []*addedSource) {
 	if len(failing) == 0 || !r.scheduler.hasVacantLease() {
 		r.refreshed = nil
 	} else if r.refreshed == nil {
@@ -96,14 +96,14 @@ func (r *readiness) tryToRecover(ctx context.Context, failing []*Source) {
 // their Leases. Without this memory the process would be ready again at once,
 // and two such processes would pass a shard back and forth.
 type listFailure struct {
-	source  *Source // nil if there was none
+	source  *addedSource // nil if there was none
 	problem error
 	at      time.Time
 }
 
 // record looks for a failing source that is divided by shards and can list none
 // of its namespaces. It remembers the first one, if there is any.
-func (f *listFailure) record(failing []*Source, problem error) {
+func (f *listFailure) record(failing []*addedSource, problem error) {
 	for _, source := range failing {
 		if source.Informer.Scope().Shards != nil && source.Informer.CannotListAnyPart() {
 			*f = listFailure{source: source, problem: problem, at: time.Now()}
@@ -123,7 +123,7 @@ func (f *listFailure) stillApplies() bool {
 // the reason of the last one. If no watch fails, but the caches have stalled
 // while catching up for a new leader (see catchup.go), it returns the result of
 // stalledSources. The reason is nil if all is well.
-func (r *readiness) failingSources() (failing []*Source, problem error) {
+func (r *readiness) failingSources() (failing []*addedSource, problem error) {
 	// A leader keeps its Leases through a short failure, but a standby whose
 	// watch fails should not take one.
 	tolerance := time.Duration(0)
@@ -148,7 +148,7 @@ func (r *readiness) failingSources() (failing []*Source, problem error) {
 // indexOfBlocking returns the index of the first of a source's watches that
 // keeps this process from working, or -1. Failures that have lasted less than
 // tolerance are ignored.
-func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.Duration) int {
+func (s *addedSource) indexOfBlocking(watches []informer.WatchStatus, tolerance time.Duration) int {
 	listsNoNamespace := s.Informer.CannotListAnyPart()
 	anyWorks := slices.ContainsFunc(watches, func(w informer.WatchStatus) bool {
 		return !failsFor(w, tolerance)
@@ -166,7 +166,7 @@ func (s *Source) indexOfBlocking(watches []informer.WatchStatus, tolerance time.
 
 // stalledSources returns the sources that have not caught up, and a reason that
 // names them. The reason is not nil even if there are no such sources.
-func (r *readiness) stalledSources() (stalled []*Source, problem error) {
+func (r *readiness) stalledSources() (stalled []*addedSource, problem error) {
 	problem = errors.New("the caches do not catch up with the server for a new term")
 	for _, s := range r.sources.distinct() {
 		if !s.Informer.HasCaughtUp() {

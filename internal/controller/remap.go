@@ -31,7 +31,7 @@ const mappingFailed = "mapping failed"
 // scope. If the object is secondary, and maps to keys in other parts, these
 // keys are queued, because their reconciles now see something else. The keys in
 // the object's own part are left to scopeFollower.
-func (m *mapper) handleScopeEvent(s *Source, cause telemetry.Cause, e informer.Event) {
+func (m *mapper) handleScopeEvent(s *addedSource, cause telemetry.Cause, e informer.Event) {
 	if s.Primary {
 		if e.New == nil {
 			m.handleDroppedObject(s.keyOf(e.Key))
@@ -77,12 +77,12 @@ func (m *mapper) enqueueIfGone(k Key) {
 // opens, and whether that mapping is retried after a failure. Neither is needed
 // for a primary source, whose objects are their own keys, nor for one that maps
 // to readers, which read again when they run.
-func (s *Source) isRemapped() bool { return s.Map != nil && !s.Primary && !s.MapsToReaders }
+func (s *addedSource) isRemapped() bool { return s.Map != nil && !s.Primary && !s.MapsToReaders }
 
 // remap runs the mapping of a secondary source again after a part has opened.
 // openParts has already queued the part's keys that have a primary object, so
 // remap queues the other mapped keys.
-func (m *mapper) remap(ctx context.Context, s *Source, p Part) {
+func (m *mapper) remap(ctx context.Context, s *addedSource, p Part) {
 	// First map the objects outside of the part that refer to it. If one of them
 	// fails, its retry is enough, because only keys without an object are wanted.
 	lacksObject := func(k Key) bool { return p.Has(k) && m.sources.Object(k) == nil }
@@ -117,7 +117,7 @@ func (m *mapper) remap(ctx context.Context, s *Source, p Part) {
 
 // remapObject maps one object for remap, and queues its wanted keys. It returns
 // true if the mapping has failed although it could read the object's namespace.
-func (m *mapper) remapObject(s *Source, object *wire.Object, wanted func(Key) bool) (hasFailed bool) {
+func (m *mapper) remapObject(s *addedSource, object *wire.Object, wanted func(Key) bool) (hasFailed bool) {
 	switch err := m.enqueueKeysOf(s, object, telemetry.ReasonScope, wanted); {
 	case err == nil:
 	case isIncompleteNamespace(object.Key().Namespace, err):
@@ -132,7 +132,7 @@ func (m *mapper) remapObject(s *Source, object *wire.Object, wanted func(Key) bo
 
 // opensWithKey reports whether an object of s enters and leaves the scope
 // together with the key k.
-func (m *mapper) opensWithKey(s *Source, objectKey watch.Key, k Key) bool {
+func (m *mapper) opensWithKey(s *addedSource, objectKey watch.Key, k Key) bool {
 	primary := m.sources.primaryOf(k)
 	if primary == nil || s.Informer.Scope() != primary.Informer.Scope() {
 		return false
@@ -142,7 +142,7 @@ func (m *mapper) opensWithKey(s *Source, objectKey watch.Key, k Key) bool {
 
 // noteReferences records the parts of the keys to which an event was mapped,
 // except for the object's own part, in which remap finds it anyway.
-func (m *mapper) noteReferences(s *Source, e informer.Event, keys []Key) {
+func (m *mapper) noteReferences(s *addedSource, e informer.Event, keys []Key) {
 	// The event handler removes the references of a deleted object: see addHandler.
 	if !s.isRemapped() || e.New == nil {
 		return
@@ -174,7 +174,7 @@ func (m *mapper) noteReferences(s *Source, e informer.Event, keys []Key) {
 // mapping may have left out any key, so all keys are queued. The exception is a
 // mapping that could not read the namespace of its own object, if
 // canDoWithoutMapping finds that harmless.
-func (m *mapper) handleMappingError(s *Source, e informer.Event, err error) {
+func (m *mapper) handleMappingError(s *addedSource, e informer.Event, err error) {
 	switch {
 	case err == nil:
 	case !isIncompleteNamespace(e.Key.Namespace, err):
@@ -189,7 +189,7 @@ func (m *mapper) handleMappingError(s *Source, e informer.Event, err error) {
 
 // canDoWithoutMapping reports whether it is harmless that the mapping of an
 // object could not read the object's namespace.
-func (m *mapper) canDoWithoutMapping(s *Source, objectKey watch.Key) bool {
+func (m *mapper) canDoWithoutMapping(s *addedSource, objectKey watch.Key) bool {
 	parts := m.sources.partsNamed(s.Informer.PartOf(objectKey.Namespace))
 
 	// Find the part of the object's namespace in a primary source that has the

@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"context"
 	"time"
 
 	"github.com/gocampus/hark/internal/controller/keystate"
 	"github.com/gocampus/hark/internal/support/chans"
+	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -116,5 +118,31 @@ func (s *scheduler) dropRecentUpTo(mark keystate.Mark) {
 	defer s.mu.Unlock()
 	if hasMore := s.keys.DropRecentUpTo(mark); hasMore {
 		chans.TrySignal(s.hasRecent)
+	}
+}
+
+// forgetRecentKeys stops counting keys as recent once the event handlers have
+// received all that their reconciles could have read: see
+// keystate.Table.RunningAndRecent. It runs until ctx ends.
+func (s *scheduler) forgetRecentKeys(ctx context.Context) {
+	for {
+		select {
+		case <-s.hasRecent:
+		case <-ctx.Done():
+			return
+		}
+
+		// Pause, so that one flush serves all reconciles that end meanwhile.
+		if sleep.For(ctx, time.Second) != nil {
+			return
+		}
+
+		// After the flush, the handlers have seen every state that a reconcile
+		// could have read before this moment.
+		caughtUp := s.mark()
+		if flushHandlers(ctx, s.sources.all()) != nil {
+			return
+		}
+		s.dropRecentUpTo(caughtUp)
 	}
 }

@@ -31,7 +31,7 @@ type scheduler struct {
 	// takes only the locks of the queue, the pool, the reporter, the sources, a
 	// scope, and the Elector. None of them calls back.
 	mu          sync.Mutex
-	keys        *keystate.Table[*Reconcile, *Source]
+	keys        *keystate.Table[*Reconcile, *addedSource]
 	terms       []*Term     // by shard; nil while this process stands by
 	termChanged []time.Time // by shard; when its term was last set or cleared
 	// waitsEnd is closed when Run no longer needs the goroutines of addWait. It is nil
@@ -49,7 +49,7 @@ func newScheduler(
 		queue:       pool.Queue(),
 		pool:        pool,
 		hasRecent:   make(chan struct{}, 1),
-		keys:        keystate.New[*Reconcile, *Source](),
+		keys:        keystate.New[*Reconcile, *addedSource](),
 		terms:       make([]*Term, shards),
 		termChanged: make([]time.Time, shards),
 	}
@@ -71,6 +71,14 @@ func (s *scheduler) forgetLocked(k Key) {
 	s.keys.Forget(k)
 	s.queue.Remove(k)
 	s.reporter.Forget(k)
+}
+
+// ResetTries makes a running reconcile the first try of its key, and resets the
+// key's backoff. A layer calls it when the key moves on to different work, such
+// as the finalizer's cleanup after a deletion.
+func (s *scheduler) ResetTries(r *Reconcile) {
+	s.queue.Forget(r.Key)
+	r.Tries = 1
 }
 
 // forgetAll forgets the keys for which matches returns true.

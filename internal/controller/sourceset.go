@@ -17,17 +17,20 @@ import (
 type sourceSet struct {
 	// mu guards sources, which is only appended to. No lock is taken under it.
 	mu      sync.Mutex
-	sources []*Source
+	sources []*addedSource
 }
 
 // add adds a source. changes is told which parts enter and leave its informer.
-func (set *sourceSet) add(s *Source, changes *scope.Changes) {
-	s.resource = s.Selection.Kind().String()
-	s.stopNotifying = s.Informer.NotifyParts(changes)
+func (set *sourceSet) add(given Source, changes *scope.Changes) {
+	s := &addedSource{
+		Source:        given,
+		resource:      given.Selection.Kind().String(),
+		stopNotifying: given.Informer.NotifyParts(changes),
+	}
 
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	s.reportsChanges = !slices.ContainsFunc(set.sources, func(other *Source) bool {
+	s.reportsChanges = !slices.ContainsFunc(set.sources, func(other *addedSource) bool {
 		return other.Informer == s.Informer && other.Map != nil
 	})
 	set.sources = append(set.sources, s)
@@ -35,18 +38,18 @@ func (set *sourceSet) add(s *Source, changes *scope.Changes) {
 
 // all returns the sources that were added so far. The caller must not modify the
 // slice.
-func (set *sourceSet) all() []*Source {
+func (set *sourceSet) all() []*addedSource {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	return set.sources
 }
 
-func (set *sourceSet) primaries() []*Source {
-	return slices.DeleteFunc(slices.Clone(set.all()), func(s *Source) bool { return !s.Primary })
+func (set *sourceSet) primaries() []*addedSource {
+	return slices.DeleteFunc(slices.Clone(set.all()), func(s *addedSource) bool { return !s.Primary })
 }
 
 // primaryOf returns the primary source that selects a key, or nil.
-func (set *sourceSet) primaryOf(k Key) *Source {
+func (set *sourceSet) primaryOf(k Key) *addedSource {
 	for _, s := range set.all() {
 		if s.Primary && s.selects(k) {
 			return s
@@ -87,10 +90,10 @@ func (set *sourceSet) ObjectKeys() []Key {
 }
 
 // distinct returns one source for each informer.
-func (set *sourceSet) distinct() []*Source {
-	var distinct []*Source
+func (set *sourceSet) distinct() []*addedSource {
+	var distinct []*addedSource
 	for _, s := range set.all() {
-		sharesInformer := func(other *Source) bool { return other.Informer == s.Informer }
+		sharesInformer := func(other *addedSource) bool { return other.Informer == s.Informer }
 		if !slices.ContainsFunc(distinct, sharesInformer) {
 			distinct = append(distinct, s)
 		}
@@ -100,14 +103,14 @@ func (set *sourceSet) distinct() []*Source {
 
 // otherFormsOf returns one source for each informer that has the kind of s in
 // another form.
-func (set *sourceSet) otherFormsOf(s *Source) []*Source {
+func (set *sourceSet) otherFormsOf(s *addedSource) []*addedSource {
 	kind := s.Selection.Kind().GVK.GroupKind()
 
 	// Several sources may share an informer, which needs to wait only once. The
 	// informer of s need not wait at all, because the event comes from it.
 	seen := map[*informer.Informer]bool{s.Informer: true}
 
-	var others []*Source
+	var others []*addedSource
 	for _, other := range set.all() {
 		// Reconciles do not read from a source without a Form.
 		if other.Form == nil || other.Form == s.Form {
@@ -123,7 +126,7 @@ func (set *sourceSet) otherFormsOf(s *Source) []*Source {
 
 // waitForFirstLists waits until the sources are synced, except for dispensable
 // ones that keep failing.
-func waitForFirstLists(ctx context.Context, sources []*Source) error {
+func waitForFirstLists(ctx context.Context, sources []*addedSource) error {
 	for _, s := range sources {
 		if s.IsDispensable {
 			continue
@@ -134,13 +137,13 @@ func waitForFirstLists(ctx context.Context, sources []*Source) error {
 	}
 
 	// The required sources are synced by now, so this waits only for the others.
-	return forEachSource(sources, func(s *Source) error {
+	return forEachSource(sources, func(s *addedSource) error {
 		return s.Informer.WaitSyncUnlessFailing(ctx)
 	})
 }
 
 // forEachSource calls f for all sources concurrently, and waits for the calls.
-func forEachSource(sources []*Source, f func(*Source) error) error {
+func forEachSource(sources []*addedSource, f func(*addedSource) error) error {
 	errs := make([]error, len(sources))
 	var calls sync.WaitGroup
 	for i, s := range sources {
@@ -152,7 +155,7 @@ func forEachSource(sources []*Source, f func(*Source) error) error {
 
 // flushHandlers waits until the handlers of some sources have handled the
 // changes that are in the stores.
-func flushHandlers(ctx context.Context, sources []*Source) error {
+func flushHandlers(ctx context.Context, sources []*addedSource) error {
 	for _, s := range sources {
 		if s.handler == nil {
 			continue

@@ -43,7 +43,7 @@ func (c *Controller) Status() telemetry.Status {
 }
 
 // status returns the state of the source's informer.
-func (s *Source) status() telemetry.Informer {
+func (s *addedSource) status() telemetry.Informer {
 	status := s.Informer.Status()
 	return telemetry.Informer{
 		Name:    s.Selection.NameUnder(status.Scope),

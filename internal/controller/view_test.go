@@ -270,10 +270,10 @@ func TestView_getsItsFinalizerAndItsCleanUp(t *testing.T) {
 		}
 
 		changePod(t, w, "leaves", setApp("db"))
-		for _, name := range []string{"stays", "leaves"} {
+		for name, want := range map[string]string{"stays": "cleanup:stays", "leaves": ""} {
 			rig.Must(t, w.Delete(t.Context(), rig.LargePod(name)))
 			rig.Settle(time.Second)
-			seen.Want(t, "cleanup:"+name)
+			seen.Want(t, want)
 		}
 	})
 }

@@ -160,9 +160,7 @@ func (s *source) decodeUnstructured(
 // decodeTyped decodes an object into a Go struct, as a typed client does.
 func decodeTyped(object *wire.Object, into runtime.Object) error {
 	if object.Encoding() == wire.JSON {
-		// The bytes are copied, because an UnmarshalJSON may keep parts of its
-		// input.
-		return jsondecode.Unmarshal(object.AppendBytes(nil), into)
+		return jsondecode.Object(object, into)
 	}
 
 	// Decode sets the kind, but a typed client leaves it empty, because an object

@@ -14,7 +14,6 @@ import (
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/gocampus/hark/internal/encoding/chunk"
-	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -53,7 +52,7 @@ func newEncoder(example runtime.Object) encoder {
 
 	// A PartialObjectMetadata gets a kind that its bytes lack.
 	_, isMetadata := example.(*metav1.PartialObjectMetadata)
-	if plan := codec.ProtobufPlanFor(e.valueType.Elem()); plan != nil && plan.IsBuiltIn() && !isMetadata {
+	if plan := protobuf.PlanFor(e.valueType.Elem()); plan.IsObject() && plan.IsBuiltIn() && !isMetadata {
 		e.plan = plan
 	}
 	return e

@@ -154,7 +154,7 @@ func (l *failureLog) reportLeftovers() {
 	}
 	l.hasLoggedStale = true
 	l.factory.log.Warn("the server lacks a kind whose objects were not seen deleted; "+
-		"their readers wait until it is back", "watch", l.watch, "hint", "install the CRD again")
+		"they read as last known until it is back", "watch", l.watch, "hint", "install the CRD again")
 }
 
 // reportFailure logs a failure, unless its reason is the same as last time.

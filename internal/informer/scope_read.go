@@ -40,6 +40,32 @@ func (i *Informer) Parts() []string {
 	return i.parts.machine.Parts()
 }
 
+// ReadableParts is the set of parts whose objects were all in the Store at one moment.
+type ReadableParts struct {
+	parts *partSet
+	names map[string]bool
+}
+
+// Has reports whether the set includes the part of a namespace.
+func (r ReadableParts) Has(namespace string) bool { return r.names[r.parts.partOf(namespace)] }
+
+// ReadableParts returns the parts that can be read now, including those that are leaving.
+// isDivided is false, and the set is not valid, if the scope has no namespaces or shards.
+func (i *Informer) ReadableParts() (readable ReadableParts, isDivided bool) {
+	s := i.parts
+	if !s.isDivided.Load() {
+		return readable, false
+	}
+
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	readable = ReadableParts{parts: s, names: map[string]bool{}}
+	for _, name := range s.machine.Parts() {
+		readable.names[name] = s.machine.Part(name).State.IsReadable()
+	}
+	return readable, true
+}
+
 // Unlisted returns the parts of the scope that are not listed yet, each with
 // the failure of its list, or nil.
 func (i *Informer) Unlisted() map[string]*watcherr.Error {

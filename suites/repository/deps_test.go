@@ -29,7 +29,8 @@ var layers = [][]string{
 
 	// Stored objects, and the connection.
 	{"internal/encoding/chunk", "internal/encoding/dedup"},
-	{"internal/encoding/jsondecode", "internal/encoding/protobuf", "internal/encoding/wire"},
+	{"internal/encoding/protobuf", "internal/encoding/wire"},
+	{"internal/encoding/jsondecode"},
 	{"internal/encoding/flat", "internal/encoding/view", "internal/writes"},
 	{"internal/encoding/codec", "internal/client/gunzip", "internal/client/renew"},
 	{"internal/informer/reflector/protocol", "internal/client/connection"},

@@ -309,7 +309,7 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 		panicked:  count[panicked],
 		// The keys of removed objects may stay parked too.
 		parked:  min(max(got.parked, stillParked), count[parked]-parkedOutside),
-		objects: len(h.currentOf(replica, h.selects)) + len(h.currentOf(replica, h.isWatchedForFinalizer)),
+		objects: len(h.currentOf(replica, h.selects)),
 		leases:  leases,
 	}
 	if h.Scope == bySelector {

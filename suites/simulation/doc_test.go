@@ -65,8 +65,7 @@
 //     (finalizer_test.go). The cleanups of a namespace that has left wait for its
 //     return.
 //   - With Needed, only an object that has needed the finalizer gets it, and
-//     keeps it. With SelectedOnly, nothing is watched or cleaned up outside of
-//     the selector.
+//     keeps it. Nothing is watched or cleaned up outside of the selector.
 //   - With AnyOwner, the change of a child also reconciles an owner that is not
 //     its controller.
 //   - With EveryReplica, a controller sees all changes in each process, whoever
@@ -91,7 +90,7 @@
 //   - A write causes no list of a kind, and ends no watch. Only a lost response
 //     costs a small list, which is repeated after Retry-After. Other keys do
 //     not wait for that.
-//   - A list with the response to a patch has all earlier changes of its kind.
+//   - A list that shows another writer's change has all earlier ones of its kind.
 //   - A key is reconciled every ten hours by default.
 //   - A stale cache refuses reads, unless AllowStale is set.
 //   - A key runs as soon as its wait ends.

@@ -68,10 +68,7 @@ func (p *probe) expectFinish(s *script, kind string, meanwhile func()) {
 		lifts = append(lifts, p.server.Inject(refusal))
 	}
 
-	// A view of the metadata shows the response to this patch. A list then waits for
-	// the watch to reach it, and no request can end that wait.
-	needsWatch := refusesLists || p.Views && s.write == metadataPatch
-	if needsWatch {
+	if refusesLists {
 		limit += waitLimit
 	}
 
@@ -93,7 +90,7 @@ func (p *probe) expectFinish(s *script, kind string, meanwhile func()) {
 		switch {
 		case !hasFinished:
 			p.violations.add("wait renews itself", "no success in %v: %v", limit, s.calls)
-		case s.hasWarned && !needsWatch:
+		case s.hasWarned && !refusesLists:
 			p.violations.add("write given up needlessly", "%v", s.calls)
 		}
 	})

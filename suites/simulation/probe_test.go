@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -306,10 +307,6 @@ func (p *probe) loseResponse() {
 	}
 
 	p.smallRequests = refusals + 1
-	// The finalizer's additional informer asks for the result too.
-	if p.isWatchedForFinalizer(state{id: probed}) {
-		p.smallRequests *= 2
-	}
 
 	// The fault ends halfway between the last refusal and the next request.
 	p.worker.link.inject(throttled, "", p.HookTime+p.Debounce+refusals*flaky.RetryAfter-flaky.RetryAfter/2)
@@ -416,8 +413,8 @@ func (p *probe) loseResponseOfChild() {
 	time.Sleep(4 * flaky.RetryAfter)
 }
 
-// overtake demands that a list with the response to a patch has the earlier changes
-// of other writers too, although the watch is late.
+// overtake demands that a list has the earlier changes of other writers, if the response
+// to a patch has shown a later one, although the watch is late.
 func (p *probe) overtake() {
 	const delay = time.Second
 	p.smallRequests = 0
@@ -430,6 +427,13 @@ func (p *probe) overtake() {
 		flip(o)
 		o.excluded = false
 		o.target = probed.name
+	})
+
+	// The patch would overwrite any change that a state can express.
+	p.locked(func() {
+		child := p.newest(probedChild).object()
+		err := p.server.Change(context.Background(), child, func() { child.GetLabels()["follows"] = sibling.name })
+		p.logf("label %v: %v", probedChild, err)
 	})
 	calls := p.play(script{runs: 1, outcome: succeeded, write: mergePatch, writesChild: true})
 	time.Sleep(delay)

@@ -64,14 +64,9 @@ func (m *Moves) handle(from *factory.Shared, targets []*factory.Shared, e inform
 		version = from.Informer.VersionOf(e.Key.Namespace)
 	}
 
-	write := informer.PendingWrite{
-		Key:     e.Key.Clone(),
-		Version: version.Number(),
-		Reason:  informer.PossibleMove,
-	}
 	for _, to := range targets {
 		if to.Source.Covers(e.Key) {
-			to.ExpectEvent(write)
+			to.ExpectMove(e.Key.Clone(), version.Number())
 		}
 	}
 	m.removals.Add(1)

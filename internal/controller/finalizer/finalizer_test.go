@@ -291,12 +291,10 @@ func TestLogger_namesControllerAndKey(t *testing.T) {
 func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		f.options.FieldSelector = "metadata.name=a"
-		f.setFinalizers(rig.Finalizer)
-		f.label("no")
-		f.delete()
-
 		f.start()
-		f.want("a deleted", "gone")
+		f.want("reconcile true", rig.Finalizer)
+		f.label("no")
+		f.want("", rig.Finalizer)
 
 		for _, r := range f.Requests() {
 			isList := r.Verb == "list" || r.Query.Has("sendInitialEvents")
@@ -304,29 +302,6 @@ func TestFinalizer_listsOnlyTheSelectedName(t *testing.T) {
 				t.Errorf("listed %v", r.Query)
 			}
 		}
-	})
-}
-
-func TestFinalizer_harmsNoUnselectedObjectBeforeItsDeletion(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		stop := f.start()
-		f.want("reconcile true", rig.Finalizer)
-
-		f.label("no")
-		f.want("", rig.Finalizer)
-
-		rig.Must(t, stop())
-		stop = f.start()
-		f.want("", rig.Finalizer)
-
-		f.cleanup = func() (hark.Result, error) { return hark.Result{RequeueAfter: time.Hour}, nil }
-		f.delete()
-		f.want("a deleted", rig.Finalizer)
-
-		rig.Must(t, stop())
-		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
-		f.start()
-		f.want("a deleted", "gone")
 	})
 }
 
@@ -390,65 +365,6 @@ func TestFinalizer_isRemovedWhenTheKindIsServedAgain(t *testing.T) {
 
 		f.delete()
 		f.want("a deleted", "gone")
-	})
-}
-
-func TestFinalizer_wakesTheParkedCleanupOfAnUnselectedObject(t *testing.T) {
-	testFinalizer(t, func(t *testing.T, f *finalized) {
-		f.cleanup = func() (hark.Result, error) { return hark.Result{}, hark.Permanent(errors.New("no")) }
-		f.label("no")
-		f.setFinalizers(rig.Finalizer)
-		f.delete()
-
-		f.start()
-		f.want("a deleted", rig.Finalizer)
-
-		f.cleanup = func() (hark.Result, error) { return hark.Result{}, nil }
-		m := rig.ConfigMap("a")
-		rig.Must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"repaired": "yes"} }))
-		f.want("a deleted", "gone")
-	})
-}
-
-// cutSecondWatch starts a controller with a finalizer and a selector, and then
-// cuts off its watch of the whole kind.
-func cutSecondWatch(t *testing.T, w rig.Rig, cleanups *rig.Lines) (restore func()) {
-	isCut := refuseReads(&w, isOfWholeKind)
-	manager := hark.NewManager(w.Client, hark.ManagerOptions{Logger: rig.Quiet})
-	rig.Start(t, hark.New(manager, hark.Options[corev1.ConfigMap]{
-		LabelSelector: "!other",
-		Finalizer: hark.Finalizer[corev1.ConfigMap]{
-			Name: "example.com/dns",
-			Cleanup: func(
-				_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
-			) (hark.Result, error) {
-				cleanups.Add(k.Name)
-				return hark.Result{}, nil
-			},
-		},
-		Reconcile: rig.DoNothing,
-	}))
-	rig.Settle(time.Minute)
-
-	isCut.Store(true)
-	w.CloseWatches()
-	return func() { isCut.Store(false) }
-}
-
-func TestFinalizer_sparesAnUnselectedObjectThatTheSecondWatchLacks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := rig.New(t)
-		var cleanups rig.Lines
-		cutSecondWatch(t, w, &cleanups)
-
-		m := rig.ConfigMap("a")
-		m.Finalizers = []string{"example.com/dns"}
-		rig.Must(t, w.Create(t.Context(), m))
-		rig.Settle(time.Minute)
-
-		rig.Must(t, w.Change(t.Context(), m, func() { m.Labels = map[string]string{"other": "yes"} }))
-		rig.Settle(time.Minute)
-		cleanups.Want(t, "")
 	})
 }
 
@@ -542,5 +458,16 @@ func TestFinalizer_countsNoTryWhileTheServerIsOverloaded(t *testing.T) {
 		if names, _ := s.Take(); len(names) != 3 || len(s.Logged("ERROR")) > 0 || len(s.Logged("WARN")) != 1 {
 			t.Errorf("reconciles %v, log %q; want all three, and one warning", names, s.Logged(""))
 		}
+	})
+}
+
+func TestFinalizer_doesNotDelayTheFirstReconcileUntilALateEvent(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		f.Inject(harktest.Fault{Verb: "watch", EventDelay: 10 * time.Second})
+		c := hark.New(f.Manager(), f.options)
+		rig.Start(t, c)
+		<-c.Synced()
+		rig.Settle(200 * time.Millisecond)
+		f.calls.Want(t, "reconcile true")
 	})
 }

@@ -133,48 +133,6 @@ func TestRemoval_sparesAnObjectThatNoLongerNeedsTheFinalizer(t *testing.T) {
 	})
 }
 
-// The two watches may deliver the write in either order.
-func TestRemoval_sparesAnObjectThatLeavesTheSelectorInTheSameWrite(t *testing.T) {
-	for late := range 2 {
-		testFinalizer(t, func(t *testing.T, f *finalized) {
-			var log rig.Starts
-			f.logger = log.Logger()
-			f.start()
-			f.want("reconcile true", rig.Finalizer)
-
-			f.Inject(harktest.Fault{Verb: "watch", Skip: late, Times: 1, Delay: 10 * time.Second})
-			f.CloseWatches()
-			rig.Settle(5 * time.Second)
-
-			m := rig.ConfigMap("a")
-			rig.Must(t, f.Change(t.Context(), m, func() { m.Labels, m.Finalizers = nil, nil }))
-			rig.Settle(20 * time.Second)
-			wantWarnings(t, &log, 0)
-
-			f.delete()
-			f.want("", "gone")
-			wantWarnings(t, &log, 1)
-		})
-	}
-}
-
-// The cache still shows the unselected object as held, but the server does not.
-func TestRemoval_sparesAnUnselectedObjectWhoseWatchIsLate(t *testing.T) {
-	testFinalizer(t, func(_ *testing.T, f *finalized) {
-		f.setFinalizers(theirs, rig.Finalizer)
-		f.start()
-		f.want("reconcile true", theirs+" "+rig.Finalizer)
-		f.label("no")
-		f.want("", theirs+" "+rig.Finalizer)
-
-		f.Inject(harktest.Fault{Verb: "watch", Resource: "configmaps", EventDelay: 10 * time.Second})
-		f.delete()
-		rig.Settle(5 * time.Second)
-		f.setFinalizers(theirs)
-		f.want("", theirs)
-	})
-}
-
 // The server reads the object for a deletion before the controller adds its
 // finalizer, and then removes it despite that finalizer.
 func TestFinalizer_warnsOfAnObjectThatADeletionHasOverlooked(t *testing.T) {

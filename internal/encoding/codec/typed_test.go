@@ -13,7 +13,7 @@ import (
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/gocampus/hark/internal/encoding/view"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/wiretest"
@@ -177,7 +177,7 @@ func TestDecode_refusesProtobufForTypesWithoutGeneratedCode(t *testing.T) {
 func TestDecode_acceptsProtobufForAllBuiltInKinds(t *testing.T) {
 	for gvk, goType := range scheme.Scheme.AllKnownTypes() {
 		if _, isObject := goType.FieldByName("ObjectMeta"); isObject &&
-			strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && !view.HasOwnUnmarshal(goType) {
+			strings.HasPrefix(goType.PkgPath(), "k8s.io/api/") && !protobuf.PlanFor(goType).IsObject() {
 			t.Errorf("%s is read in JSON", gvk)
 		}
 	}

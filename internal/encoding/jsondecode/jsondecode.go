@@ -14,6 +14,8 @@ import (
 	"reflect"
 
 	"k8s.io/apimachinery/pkg/util/json"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // repeatedNames makes json/v2 merge the values of a repeated name as apimachinery does.
@@ -21,6 +23,18 @@ import (
 // takes several times the memory of the input.
 var repeatedNames = jsonv2.JoinOptions(
 	jsontext.AllowDuplicateNames(true), jsonv1.MergeWithLegacySemantics(true))
+
+// Object is Unmarshal for a stored object in JSON.
+func Object(object *wire.Object, into any) (err error) {
+	if _, isTree := into.(*map[string]any); isTree {
+		// No foreign code gets these bytes, so they need no copy.
+		object.WithBytes(func(raw []byte) { err = Unmarshal(raw, into) })
+		return err
+	}
+
+	// The UnmarshalJSON of a field may keep or change its input, so each call gets a copy.
+	return Unmarshal(object.AppendBytes(nil), into)
+}
 
 // Unmarshal is like that of k8s.io/apimachinery/pkg/util/json: names are matched with
 // their case, and integers in a map[string]any become int64. into must be a non-nil

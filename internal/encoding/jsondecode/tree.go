@@ -2,10 +2,9 @@ package jsondecode
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"io"
 	"strconv"
-
-	"encoding/json/jsontext"
 
 	"github.com/gocampus/hark/internal/encoding/chunk"
 )

@@ -39,6 +39,8 @@ type Plan struct {
 	// the Plan has no fields.
 	isBuiltIn bool
 
+	isObject bool // see IsObject
+
 	// fields holds all fields of the struct, sorted by their numbers. Those that
 	// protobuf omits, such as TypeMeta, have the number 0.
 	fields []field
@@ -109,7 +111,8 @@ var (
 	plans   = map[reflect.Type]*Plan{} // includes those that are still being made
 )
 
-// PlanFor returns the plan of a struct type whose pointer implements Message.
+// PlanFor returns the plan of a type. The plan can decode only if a pointer to the type
+// implements Message.
 func PlanFor(t reflect.Type) *Plan {
 	if p, ok := finished.Load(t); ok {
 		return p.(*Plan)
@@ -151,7 +154,7 @@ func makePlan(t reflect.Type) *Plan {
 	}
 
 	// The plan is registered before its fields, because a type may refer to itself.
-	p := &Plan{goType: t, isBuiltIn: isBuiltIn(t)}
+	p := &Plan{goType: t, isBuiltIn: isBuiltIn(t), isObject: isObject(t)}
 	plans[t] = p
 	if !p.isBuiltIn {
 		return p

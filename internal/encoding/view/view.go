@@ -113,9 +113,8 @@ func (p *Plan) decodeNew(object *wire.Object) any {
 // fails if the bytes do not fit the view, or if they are protobuf and
 // p.ReadsProtobuf is false.
 func (p *Plan) Decode(object *wire.Object, into any) error {
-	raw := object.AppendBytes(nil)
 	if object.Encoding() == wire.JSON {
-		return jsondecode.Unmarshal(raw, into)
+		return jsondecode.Object(object, into)
 	}
 	if !p.ReadsProtobuf {
 		return errNoProtobuf
@@ -123,6 +122,7 @@ func (p *Plan) Decode(object *wire.Object, into any) error {
 
 	// Only the kind's type has the numbers of the fields, so decode into that and copy.
 	// Stored views share their equal strings, so one string must not hold others.
+	raw := object.AppendBytes(nil)
 	decoder := p.zeroObjects.Get().(protobuf.Message)
 	if err := protobuf.PlanFor(p.kindType).Decode(raw, decoder, new(chunk.Separate())); err != nil {
 		// The value may be partly filled, so it does not go back to the pool.

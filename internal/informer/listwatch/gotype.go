@@ -5,6 +5,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/encoding/view"
 )
 
@@ -29,7 +30,7 @@ func OptionsFor(o Options, t reflect.Type) Options {
 // optionsForWhole chooses the format for a type that is not a view.
 func optionsForWhole(o Options, t reflect.Type) Options {
 	o.View = nil
-	o.JSON = o.JSON || !view.HasOwnUnmarshal(t)
+	o.JSON = o.JSON || !protobuf.PlanFor(t).IsObject()
 	isMetadata := t == reflect.TypeFor[metav1.PartialObjectMetadata]()
 	o.MetadataOnly = o.MetadataOnly || o.IdentityOnly || isMetadata
 	return o

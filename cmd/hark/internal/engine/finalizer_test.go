@@ -121,6 +121,7 @@ func TestCleanup_doesNotWaitForARunForLeavingTheSelection(t *testing.T) {
 
 			f.change("a", unselect)
 			f.do(f.server.Delete(t.Context(), selectedMap("a")))
+			f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
 			time.Sleep(time.Minute)
 
 			if got := f.types(); got != "ADDED UNSELECTED DELETED" ||

@@ -45,7 +45,7 @@ func (e *Engine) addRelated(r Relation, s *source) error {
 		return err
 	}
 
-	e.core.AddSource(&controller.Source{Informer: s.informer, Selection: s.selection})
+	e.core.AddSource(controller.Source{Informer: s.informer, Selection: s.selection})
 	e.requireNamespaces(s.informer)
 	e.watches.Go(func() { s.reader.TakeCheckpoints(e.informersCtx) })
 

@@ -42,18 +42,6 @@ func TestRemoval_runsNoCleanupForAnObjectThatIsGone(t *testing.T) {
 	})
 }
 
-func TestRemoval_dropsTheFailureOfAnObjectThatHadLeftTheSelection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := beginFinalized(t, settings{MaxTries: 1}, failsFor(watch.EventAdded), "a")
-		f.change("a", unselect)
-		time.Sleep(time.Minute)
-		expectCounts(t, f.engine.Summary(), 0, 1)
-
-		f.do(f.server.Drop(selectedMap("a")))
-		f.wantOnlyAWarning("ADDED", 0)
-	})
-}
-
 func TestRemoval_endsAFailedCleanupWhileAnotherFinalizerHoldsTheObject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginFinalized(t, settings{MaxTries: 1}, failsFor(watch.EventDeleted), "a")

@@ -31,7 +31,7 @@ import (
 // AddNamespaces shows the informer that decides the scope to observers. Call it
 // before Sync.
 func (e *Engine) AddNamespaces(selection *listwatch.Source, i *informer.Informer) {
-	e.core.AddSource(&controller.Source{Informer: i, Selection: selection})
+	e.core.AddSource(controller.Source{Informer: i, Selection: selection})
 }
 
 // requireNamespaces makes Options.Once wait for all namespaces of an informer.
@@ -97,8 +97,6 @@ func (e *Engine) abandonRemovals(p controller.Part) (left []controller.Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	// Keys outside of the scope get no cleanup, so their counts are final.
-	e.tally.makeFinal(func(k controller.Key) bool { return !e.core.Covers(k) })
 	for _, k := range e.mailboxes.In(p) {
 		box := e.mailboxes.At(k)
 

@@ -81,54 +81,42 @@ func TestSummary_countsAFailingObjectOnlyIfItMayStillExist(t *testing.T) {
 	}
 }
 
-func TestSummary_countsAnUnselectedObjectByItsCleanup(t *testing.T) {
-	onUnselect := map[watch.EventType]bool{watch.EventAdded: true, hook.Unselected: true}
+func TestSummary_keepsTheResultOfAnObjectThatLeavesWithTheFinalizer(t *testing.T) {
 	for name, c := range map[string]struct {
-		settings     settings
-		fails        []watch.EventType
-		doneBefore   int
-		done, undone int
+		fails         []watch.EventType
+		isTerminating bool
+		done          int
 	}{
-		"all succeeds":      {doneBefore: 1, done: 1},
-		"the run fails":     {fails: []watch.EventType{watch.EventAdded}, done: 1},
-		"the cleanup fails": {fails: []watch.EventType{watch.EventDeleted}, doneBefore: 1, undone: 1},
-		"unselect succeeds": {settings: settings{On: onUnselect}, doneBefore: 1, done: 1},
-		"unselect fails": {
-			settings: settings{On: onUnselect},
-			fails:    []watch.EventType{hook.Unselected},
-			done:     1,
-		},
-		"unselect is parked": {
-			settings: settings{On: onUnselect, MaxTries: 1},
-			fails:    []watch.EventType{hook.Unselected},
-			done:     1,
-		},
+		"all succeeds":      {done: 1},
+		"the run fails":     {fails: []watch.EventType{watch.EventAdded}},
+		"the cleanup fails": {fails: []watch.EventType{watch.EventDeleted}, isTerminating: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := beginFinalized(t, c.settings, failsFor(c.fails...), "a")
+				f := beginFinalized(t, settings{MaxTries: 1}, failsFor(c.fails...), "a")
+				if c.isTerminating {
+					f.do(f.server.Delete(t.Context(), selectedMap("a")))
+					time.Sleep(time.Second)
+				}
 				f.change("a", unselect)
-				synctest.Wait()
-				expectCounts(t, f.engine.Summary(), c.doneBefore, 1-c.doneBefore)
+				time.Sleep(time.Minute)
 
+				runs := f.types()
 				f.do(f.server.Delete(t.Context(), selectedMap("a")))
 				time.Sleep(time.Minute)
-				expectCounts(t, f.end(), c.done, c.undone)
+				if f.types() != runs || f.server.Get(t.Context(), selectedMap("a")) != nil {
+					t.Errorf("runs: %s; want only %s, and that the object stays", f.types(), runs)
+				}
+				if parked := f.engine.core.Parked(); len(parked) > 0 {
+					t.Errorf("the controller keeps %v", parked)
+				}
+				expectCounts(t, f.end(), c.done, 1-c.done)
+				if len(f.unselected) != 1 {
+					t.Errorf("warned of %v; want one object", f.unselected)
+				}
 			})
 		})
 	}
-}
-
-func TestSummary_countsAnUnselectedObjectWhoseCleanupCannotBeginOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := beginFinalized(t, settings{}, nil, "a")
-		f.change("a", unselect)
-
-		f.server.Inject(harktest.Fault{Verb: "list", Code: 500})
-		f.do(f.server.Delete(t.Context(), selectedMap("a")))
-		time.Sleep(time.Minute)
-		expectCounts(t, f.end(), 0, 1)
-	})
 }
 
 func TestSummary_keepsTheResultOfAnObjectThatLosesItsFinalizerWhileUnselected(t *testing.T) {

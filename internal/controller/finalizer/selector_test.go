@@ -3,6 +3,7 @@ package finalizer_test
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -29,9 +31,8 @@ func startNodeAgent(t *testing.T, w rig.Rig, node string, seen *rig.Lines) {
 		FieldSelector: "spec.nodeName=" + node,
 		Reconcile:     note("reconciles"),
 		Finalizer: hark.Finalizer[corev1.Pod]{
-			Name:         rig.Finalizer,
-			Cleanup:      note("cleans"),
-			SelectedOnly: true,
+			Name:    rig.Finalizer,
+			Cleanup: note("cleans"),
 		},
 	})
 	rig.Start(t, c)
@@ -46,7 +47,7 @@ func createPodOn(t *testing.T, w rig.Rig, node, name string) *corev1.Pod {
 	return pod
 }
 
-func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
+func TestSelector_receivesNothingOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var received atomic.Int64
@@ -72,7 +73,7 @@ func TestSelectedOnly_receivesNothingOfOtherNodes(t *testing.T) {
 	})
 }
 
-func TestSelectedOnly_letsTheAgentsOfAllNodesUseOneName(t *testing.T) {
+func TestSelector_letsTheAgentsOfAllNodesUseOneName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var seen rig.Lines
@@ -96,11 +97,10 @@ func TestSelectedOnly_letsTheAgentsOfAllNodesUseOneName(t *testing.T) {
 	})
 }
 
-func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T) {
+func TestSelector_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T) {
 	testFinalizer(t, func(t *testing.T, f *finalized) {
 		var log rig.Starts
 		f.logger = log.Logger()
-		f.options.Finalizer.SelectedOnly = true
 		f.start()
 		f.want("reconcile true", rig.Finalizer)
 
@@ -118,7 +118,7 @@ func TestSelectedOnly_warnsOfAnObjectThatLeavesAndDoesNotCleanItUp(t *testing.T)
 	})
 }
 
-func TestSelectedOnly_onlyWarnsOfAnObjectThatHasVanished(t *testing.T) {
+func TestSelector_onlyWarnsOfAnObjectThatHasVanished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		var seen rig.Lines
@@ -126,5 +126,55 @@ func TestSelectedOnly_onlyWarnsOfAnObjectThatHasVanished(t *testing.T) {
 		rig.Must(t, w.Drop(createPodOn(t, w, "here", "a")))
 		rig.Settle(time.Minute)
 		seen.Want(t, "here reconciles a, object gets no cleanup in this process key=default/a hint=if its resources were meant to be removed, check that they are gone")
+	})
+}
+
+func TestSelector_doesNotWarnIfTheLabelAndTheFinalizerGoTogether(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var log rig.Starts
+		f.logger = log.Logger()
+		f.start()
+		f.want("reconcile true", rig.Finalizer)
+
+		m := rig.ConfigMap("a")
+		rig.Must(t, f.Change(t.Context(), m, func() { m.Labels, m.Finalizers = nil, nil }))
+		f.want("", "")
+		rig.WantEqual(t, len(log.Logged("WARN")), 0)
+	})
+}
+
+func TestSelector_leavesTheCleanupToTheInstanceThatSelectsTheObject(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		stop := f.start()
+		f.want("reconcile true", rig.Finalizer)
+		rig.Must(t, stop())
+
+		f.options.LabelSelector = "on=no"
+		f.start()
+		f.delete()
+		f.want("", rig.Finalizer)
+
+		f.options.LabelSelector = "on=yes"
+		f.start()
+		f.want("a deleted", "gone")
+	})
+}
+
+func TestFinalizer_reportsTenConflictsInARow(t *testing.T) {
+	testFinalizer(t, func(t *testing.T, f *finalized) {
+		var log rig.Starts
+		f.logger = log.Logger()
+		f.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Second})
+		f.Inject(harktest.Fault{Verb: "patch", Delay: 500 * time.Millisecond})
+		f.start()
+		for n := range 200 {
+			m := rig.ConfigMap("a")
+			rig.Must(t, f.Change(t.Context(), m, func() { m.Data = map[string]string{"n": strconv.Itoa(n)} }))
+			time.Sleep(300 * time.Millisecond)
+		}
+		rig.WantEqual(t, len(log.Logged("10 conflicts in a row")), 1)
+		rig.Settle(time.Minute)
+		f.calls.DropRepeats()
+		f.want("reconcile true", rig.Finalizer)
 	})
 }
