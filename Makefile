@@ -18,7 +18,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
 CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
 
-.PHONY: help test test-all client-go lint race race-rest build parity outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
+.PHONY: help test test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes images snapshot
 
 help:
@@ -75,6 +75,14 @@ build: ## bin/hark and bin/kubectl-hark
 parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=1 for all rows
 	$(LESS_GC) $(GO) test -vet=off -c -o bin/parity.test ./e2e/parity
 	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
+	$(if $(RUN),,$(GENERATED))
+
+# On one thread a seed needs the least CPU, because virtual time leaves little to do in parallel.
+GENERATED = HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -C e2e/parity/generated -vet=off -count=1 -cpu 1 -timeout 2h
+
+parity-generated: SEEDS = 5000
+parity-generated: ## more generated programs beside controller-runtime; SEEDS=5000 FIRST=1, or SEED=42 TRACE=1 for one
+	$(GENERATED) -args -seeds $(SEEDS) -first $(or $(FIRST),1) $(if $(TRACE),-trace)
 
 outages: ## programs with many informers through outages, beside their peers; RUN=standby for some
 	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./controllerruntime/internal/outage -run '(Outages|Sequences)$$/$(RUN)' -args -all

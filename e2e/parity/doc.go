@@ -22,4 +22,6 @@
 // no false warning, and takes at most a tenth more time, requests and bytes.
 // hark.Controller may also send one small request for each write whose response
 // has no version. These rules are in compare_test.go.
+//
+// The package generated below this one does the same for random programs.
 package parity

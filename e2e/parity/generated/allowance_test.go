@@ -1,0 +1,147 @@
+package generated
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// allowance is a cost that Hark may have beyond the rules, because the docs tell
+// users about it.
+type allowance struct {
+	name string
+	// page is the file that has the sentence, relative to the repository.
+	page, sentence string
+	sides          []side
+	// size returns what the allowance adds to the limits of a run, or nil.
+	size func(d description, c counts) figures
+}
+
+func (a allowance) grant(d description, on side, c counts) figures {
+	if !slices.Contains(a.sides, on) {
+		return nil
+	}
+	return a.size(d, c)
+}
+
+var onlyManager = []side{managerSide}
+
+var allowances = []allowance{
+	{
+		name:     "writes that meet another writer's change",
+		page:     "docs/reference/rare-cases.md",
+		sentence: "Such a write returns only when the watch has delivered the other change",
+		sides:    onlyManager,
+		size: func(d description, c counts) figures {
+			var waits time.Duration
+			for r, n := range c.contestedWrites {
+				waits += time.Duration(n) * min(d.longestLag(r), 2*time.Second)
+			}
+			return delay(waits)
+		},
+	},
+	{
+		name:     "the backoff",
+		page:     "docs/start/from-controller-runtime.md",
+		sentence: "A reconcile's own write does not cut its backoff short.",
+		sides:    onlyManager,
+		size: func(d description, _ counts) figures {
+			var pauses time.Duration
+			for _, s := range d.steps {
+				if s.failures > 0 {
+					pauses += 11 * time.Millisecond << s.failures
+				}
+			}
+			return delay(pauses)
+		},
+	},
+	{
+		name:     "retries of lists",
+		page:     "docs/reference/differences.md",
+		sentence: "waits for up to 40 s, retries sooner after a fault of the network",
+		sides:    harkSides,
+		size: func(d description, _ counts) figures {
+			return delay(min(d.throttledTime(), 40*time.Second))
+		},
+	},
+	{
+		name:     "evictions",
+		page:     "docs/guide/reads.md",
+		sentence: "Instead of returning the old pod, a read [waits for the new version]",
+		sides:    onlyManager,
+		size:     func(d description, c counts) figures { return d.slowLookups(c.evictions) },
+	},
+	{
+		name:     "moves between selectors",
+		page:     "contributing/mechanisms.md",
+		sentence: "A read asks the API server whether it has entered the other, so it never seems to be absent.",
+		sides:    onlyManager,
+		size: func(d description, _ counts) figures {
+			if !d.has(twoSelectors) {
+				return nil
+			}
+			moves := 0
+			for _, e := range d.events {
+				if e.what == moveChild {
+					moves++
+				}
+			}
+			return d.slowLookups(moves)
+		},
+	},
+	{
+		name:     "a new leader's caches",
+		page:     "docs/guide/replicas.md",
+		sentence: "So the new leader first brings its caches up to date.",
+		sides:    onlyManager,
+		size: func(d description, _ counts) figures {
+			if !d.hasStandby() {
+				return nil
+			}
+			return delay(d.listDelay + d.throttledTime())
+		},
+	},
+}
+
+func delay(d time.Duration) figures { return figures{timeWrong: d.Seconds(), timeIdle: d.Seconds()} }
+
+func (d description) throttledTime() (sum time.Duration) {
+	for _, e := range d.events {
+		if e.what == throttleLists {
+			sum += e.lasts
+		}
+	}
+	return sum
+}
+
+// slowLookups returns the cost of reads that wait for the list of one object,
+// while lists are slow. Each wait can refuse a reconcile twice, and a program may
+// write that error into its status, and remove it again.
+func (d description) slowLookups(n int) figures {
+	if n == 0 || d.listDelay+d.throttledTime() == 0 {
+		return nil
+	}
+	cost := delay(time.Duration(n)*d.listDelay + d.throttledTime())
+	cost[reconciles] = float64(2 * n)
+	if d.has(reportsErrors) {
+		cost[reconciles] *= 2
+		cost[writes] = float64(2 * n)
+	}
+	return cost
+}
+
+func TestAllowances_quoteTheDocs(t *testing.T) {
+	for _, a := range allowances {
+		page, err := os.ReadFile(filepath.Join("..", "..", "..", a.page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := strings.Join(strings.Fields(string(page)), " ")
+		if a.sentence == "" || !strings.Contains(text, a.sentence) {
+			t.Errorf("the allowance for %s quotes %q, which is not in %s", a.name, a.sentence, a.page)
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package generated
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// An entry that stands twice in these lists is chosen twice as often.
+var (
+	actions = []action{
+		getTask, getLiveTask, getSibling, listTasks, listTasks, getChild, listChildren, listPods,
+		getShared, getShared, listShared,
+		keepChild, keepChild, keepChild, keepSecret, keepSecret, keepPods, keepPods,
+		annotateTask, writeStatus, stampShared, stampShared, heartbeat,
+		callCloud, callCloud, pollCloud, work,
+	}
+	happenings = []happening{
+		createTask, editTask, editTask, editTask, breakTask, breakTask, deleteTask, unselectTask,
+		editChild, deleteChild, moveChild, moveChild, rotateSecret, changeCloud,
+		otherWriter, otherWriter, silentWatch, throttleLists, expireWatches,
+	}
+	traits = []trait{
+		reportsErrors, alwaysWrites, parksBroken, hasFinalizer, filtersTasks, filtersChildren,
+		selectsTasks, oneSelector, twoSelectors, tracksTasks, tracksSecret, oneWorker,
+		adapterQueue, adapterWrap, adapterWrites, oldServer, managedFields,
+	}
+	changeVerbs = []verb{byUpdate, byPatch, byPatch, byLockedPatch}
+)
+
+// generator makes the random choices of one description.
+type generator struct {
+	*rand.Rand
+	description
+}
+
+func generate(seed uint64) description {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	g.chooseTraits()
+	g.tasks = g.pick(1, 2, 2, 3, 3, 3, 4, 7)
+	g.statusVerb = g.pick(changeVerbs...)
+	for range 1 + g.IntN(7) {
+		g.addStep()
+	}
+
+	g.chooseConditions()
+	for range g.IntN(9) {
+		g.addEvent(g.pick(happenings...))
+	}
+	if g.oneIn(4) {
+		g.addEvent(g.pick(restart, failover, failover, crash))
+	}
+	slices.SortStableFunc(g.events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	return g.description
+}
+
+func (g *generator) pick[T any](choices ...T) T { return choices[g.IntN(len(choices))] }
+
+func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
+
+func (g *generator) seconds(choices ...float64) time.Duration {
+	return time.Duration(g.pick(choices...) * float64(time.Second))
+}
+
+func (g *generator) chooseTraits() {
+	for _, t := range traits {
+		odds := 3
+		switch t {
+		case reportsErrors:
+			odds = 2
+		case managedFields:
+			odds = 8 // They cost more CPU than all the rest of a write.
+		}
+		if g.oneIn(odds) && !(t == twoSelectors && g.has(oneSelector)) {
+			g.traits = append(g.traits, t)
+		}
+	}
+}
+
+// addStep adds a random step. It avoids a write in every reconcile that would
+// trigger the next one, because such a program settles nowhere.
+func (g *generator) addStep() {
+	s := step{action: g.pick(actions...)}
+	mayRepeat := s.action == keepChild || s.action == writeStatus || s.action == listTasks
+	if g.does(s.action) && !mayRepeat {
+		return
+	}
+
+	var manners []manner
+	switch s.action {
+	case keepChild:
+		s.verb = g.pick(byUpdate, byPatch, byLockedPatch, byApply, byApply, byDeletion)
+		s.child = len(g.steps) + 1
+		if s.verb == byApply {
+			manners = []manner{everyTime, ifCacheDiffers, ifCacheDiffers}
+		}
+	case getChild:
+		s.child = 1 + g.IntN(3)
+	case keepPods:
+		s.verb = g.pick(byDeletion, byEviction)
+		manners = []manner{oneAtATime, generatedNames}
+	case annotateTask, writeStatus:
+		s.verb = g.pick(changeVerbs...)
+	case stampShared:
+		s.verb = g.pick(changeVerbs...)
+		s.period = g.seconds(20, 60)
+		if !g.has(tracksSecret) {
+			manners = []manner{everyTime, everyTime}
+		}
+	case heartbeat:
+		s.period = g.seconds(15, 60)
+		if g.has(filtersTasks) {
+			manners = []manner{everyTime}
+		}
+	case callCloud:
+		s.failures = g.pick(0, 1, 3, 6)
+		if g.has(filtersTasks) {
+			manners = []manner{uniqueErrors}
+		}
+	case pollCloud:
+		s.period = g.seconds(5, 15)
+	case work:
+		s.period = g.seconds(0.05, 0.3, 1)
+	}
+	s.manner = g.pick(append(manners, "")...)
+	g.steps = append(g.steps, s)
+}
+
+func (g *generator) watchedResource() resource {
+	for {
+		if r := g.pick(resources...); g.watches(r) {
+			return r
+		}
+	}
+}
+
+func (g *generator) chooseConditions() {
+	g.lags = map[resource]time.Duration{}
+	for _, r := range resources {
+		if g.watches(r) {
+			g.lags[r] = g.seconds(0, 0, 0, 0.03, 0.3, 0.3, 1, 1.7, 3, 10)
+		}
+	}
+	if g.oneIn(4) {
+		g.listDelay = g.seconds(0.5, 3, 8)
+	}
+	if g.oneIn(5) {
+		g.stamped = g.watchedResource()
+	}
+}
+
+// addEvent adds an event at a random time, unless the program would not notice it.
+func (g *generator) addEvent(what happening) {
+	e := event{what: what, at: time.Duration(g.IntN(400)) * 100 * time.Millisecond}
+	someTask := taskName(g.IntN(g.tasks))
+
+	isNoticed := true
+	switch what {
+	case createTask:
+		e.task = taskName(g.tasks + len(g.events))
+	case editTask, deleteTask:
+		e.task = someTask
+	case breakTask:
+		e.task = someTask
+		e.lasts = g.seconds(0, 2, 30)
+		isNoticed = g.does(callCloud)
+	case unselectTask:
+		e.task = someTask
+		e.lasts = g.seconds(0, 2, 20)
+		isNoticed = g.has(selectsTasks)
+	case editChild, deleteChild, moveChild:
+		e.task = someTask
+		isNoticed = g.does(keepChild, keepPods)
+	case rotateSecret:
+		isNoticed = g.readsShared()
+	case changeCloud:
+		isNoticed = g.does(pollCloud)
+	case otherWriter:
+		e.resource = g.watchedResource()
+		e.period = g.seconds(0.7, 2, 10)
+		e.lasts = 10 * e.period
+	case silentWatch:
+		e.resource = g.watchedResource()
+		e.lasts = g.seconds(20, 60, 200)
+	case throttleLists:
+		e.at = g.pick(0, e.at)
+		e.lasts = g.seconds(3, 10, 30)
+	case failover, crash:
+		e.at += standbyLead + 5*time.Second
+	}
+	if isNoticed {
+		g.events = append(g.events, e)
+	}
+}
+
+func TestGenerate_usesEveryIngredientInTheDefaultSeeds(t *testing.T) {
+	var printed strings.Builder
+	for seed := range uint64(defaultSeeds) {
+		printed.WriteString(generate(seed + 1).String())
+	}
+
+	wanted := slices.Concat(
+		asStrings(actions...), asStrings(happenings...), asStrings(traits...),
+		asStrings(restart, failover, crash),
+		asStrings(everyTime, ifCacheDiffers, oneAtATime, generatedNames, uniqueErrors),
+		[]string{"by update", "by merge patch", "by apply", "by deletion", "by eviction"},
+		[]string{"is 10s late", "each list takes", "a webhook stamps"},
+	)
+	for _, ingredient := range wanted {
+		if !strings.Contains(printed.String(), ingredient) {
+			t.Errorf("no description has %q", ingredient)
+		}
+	}
+}
+
+func asStrings[T ~string](values ...T) (texts []string) {
+	for _, value := range values {
+		texts = append(texts, string(value))
+	}
+	return texts
+}

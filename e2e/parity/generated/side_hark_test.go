@@ -1,0 +1,139 @@
+package generated
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
+	"k8s.io/client-go/rest"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/kube"
+	"github.com/gocampus/hark/replicas"
+)
+
+// newHarkProcess sets the program up on hark.Manager.
+func (w *world) newHarkProcess(config *rest.Config) (process, error) {
+	kubeClient, err := kube.New(config, kube.Options{Scheme: scheme})
+	if err != nil {
+		return nil, err
+	}
+	api, err := newAPIClient(kubeClient.Config())
+	if err != nil {
+		return nil, err
+	}
+
+	options := hark.ManagerOptions{Logger: w.logger()}
+	if w.hasStandby() {
+		election := replicas.Options{Namespace: namespace, Name: leaseName}
+		if options.Replicas, err = replicas.New(kubeClient, election); err != nil {
+			return nil, err
+		}
+	}
+	manager := hark.NewManager(kubeClient, options)
+	hark.New(manager, w.harkOptions(api))
+	return manager.Run, nil
+}
+
+func (w *world) harkOptions(api client.Client) hark.Options[Task] {
+	o := hark.Options[Task]{Workers: w.workers(), Watches: w.harkWatches()}
+	o.Reconcile = func(ctx context.Context, c *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
+		if !w.admitReconcile() || task == nil {
+			return hark.Result{}, nil
+		}
+		after, err := w.reconcile(ctx, harkLibrary{c}, api, task)
+		return hark.Result{RequeueAfter: after}, err
+	}
+
+	if w.has(hasFinalizer) {
+		o.Finalizer.Name = finalizerName
+		o.Finalizer.Cleanup = func(
+			_ context.Context, _ *hark.Cache, _ hark.Key, task *Task,
+		) (hark.Result, error) {
+			w.admitReconcile()
+			w.cloud.delete(task)
+			return hark.Result{}, nil
+		}
+	}
+	if w.has(filtersTasks) {
+		o.Filter = hark.GenerationChanged[Task]
+	}
+	if w.has(selectsTasks) {
+		o.LabelSelector = bothTiers
+	}
+	return o
+}
+
+func (d description) harkWatches() (watches []hark.Watch) {
+	if d.watches(configMaps) {
+		watches = append(watches, d.ownsChildren[corev1.ConfigMap]()...)
+	}
+	if d.watches(pods) {
+		watches = append(watches, d.ownsChildren[corev1.Pod]()...)
+	}
+
+	if d.does(keepSecret) {
+		watches = append(watches, hark.Owns[corev1.Secret]())
+	}
+	switch {
+	case d.readsShared() && d.has(tracksSecret):
+		watches = append(watches, hark.Reads[corev1.Secret]())
+	case d.readsShared() && !d.does(keepSecret):
+		// A kind can be read only if it is watched.
+		watches = append(watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false }))
+	}
+
+	if d.does(listTasks) && d.has(tracksTasks) {
+		reads := hark.Reads(func(old, new *Task) bool { return old.UID != new.UID })
+		if d.has(selectsTasks) {
+			reads = reads.WithLabelSelector(bothTiers)
+		}
+		watches = append(watches, reads)
+	}
+	return watches
+}
+
+func (d description) ownsChildren[T any]() []hark.Watch {
+	owns := hark.Owns[T]()
+	if d.has(filtersChildren) {
+		owns = hark.Owns(func(old, new *T) bool {
+			return d.passesChildFilter(any(old).(client.Object), any(new).(client.Object))
+		})
+	}
+
+	switch {
+	case d.has(oneSelector):
+		return []hark.Watch{owns.WithLabelSelector(bothTiers)}
+	case d.has(twoSelectors):
+		return []hark.Watch{
+			owns.WithLabelSelector(tierLabel + "=a"),
+			owns.WithLabelSelector(tierLabel + "=b"),
+		}
+	}
+	return []hark.Watch{owns}
+}
+
+// harkLibrary is the library of one reconcile on hark.Manager.
+type harkLibrary struct{ cache *hark.Cache }
+
+func (l harkLibrary) get(ctx context.Context, name string, into client.Object) error {
+	return l.cache.Get(ctx, hark.Key{Namespace: namespace, Name: name}, into)
+}
+
+func (l harkLibrary) list(ctx context.Context, owner string, into client.ObjectList) error {
+	return l.cache.List(ctx, into, hark.InNamespace(namespace), hark.MatchingLabels(ownedBy(owner)))
+}
+
+func (l harkLibrary) apply(
+	ctx context.Context, _ *Task, child *applycorev1.ConfigMapApplyConfiguration,
+) error {
+	_, err := hark.Apply[corev1.ConfigMap](ctx, l.cache, child)
+	return err
+}
+
+func (l harkLibrary) updateStatus(ctx context.Context, task *Task) error {
+	return hark.UpdateStatus(ctx, l.cache, task)
+}
+
+func (harkLibrary) permanent(err error) error { return hark.Permanent(err) }
