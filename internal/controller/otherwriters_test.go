@@ -321,7 +321,13 @@ func TestList_isNotRefusedAfterAPatch(t *testing.T) {
 	})
 	t.Run("many objects do not wait for each other", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			w, _ := startListAndPatch(t, 200, harktest.Fault{EventDelay: time.Second}, lastError, hark.Result{})
+			onlySuccess := func(err error) string {
+				if err != nil {
+					return ""
+				}
+				return "listed"
+			}
+			w, _ := startListAndPatch(t, 200, harktest.Fault{EventDelay: time.Second}, onlySuccess, hark.Result{})
 			rig.Settle(750 * time.Millisecond)
 			rig.WantEqual(t, countPatches(w), 200)
 		})
