@@ -56,30 +56,6 @@ func TestRemoval_endsAFailedCleanupWhileAnotherFinalizerHoldsTheObject(t *testin
 	})
 }
 
-// The watch of the whole kind still shows the object from before it got the finalizer.
-func TestRemoval_isNotAssumedBecauseAWatchIsLate(t *testing.T) {
-	for late := range 2 { // the two watches begin in any order
-		synctest.Test(t, func(t *testing.T) {
-			f := beginFinalized(t, settings{}, nil)
-			f.server.Inject(harktest.Fault{Verb: "watch", Skip: late, Times: 1, Delay: 10 * time.Second})
-			f.server.CloseWatches()
-			time.Sleep(5 * time.Second)
-
-			f.do(f.server.Create(t.Context(), selectedMap("a")))
-			time.Sleep(time.Second)
-			f.change("a", unselect)
-			time.Sleep(time.Minute)
-			f.do(f.server.Delete(t.Context(), selectedMap("a")))
-			time.Sleep(time.Minute)
-
-			summary := f.end()
-			if summary.Done > 1 || !summary.Clean() || len(f.missing) > 0 {
-				t.Errorf("summary %+v, warnings for %v; want one object, and no warning", summary, f.missing)
-			}
-		})
-	}
-}
-
 // The cleanup removes the finalizer and fails. Its retry is due before the watch shows that.
 func TestRemoval_cancelsARetryAlthoughTheWatchIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

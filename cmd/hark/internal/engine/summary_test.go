@@ -119,6 +119,20 @@ func TestSummary_keepsTheResultOfAnObjectThatLeavesWithTheFinalizer(t *testing.T
 	}
 }
 
+func TestSummary_dropsTheFailureOfAnObjectThatReturnsForItsCleanup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := beginFinalized(t, settings{MaxTries: 1}, failsFor(watch.EventAdded), "a")
+		f.change("a", unselect)
+		f.do(f.server.Delete(t.Context(), selectedMap("a")))
+		time.Sleep(time.Minute)
+		expectCounts(t, f.engine.Summary(), 0, 1)
+
+		f.change("a", func(m *corev1.ConfigMap) { m.Labels = selectedMap("a").Labels })
+		time.Sleep(time.Minute)
+		expectCounts(t, f.end(), 1, 0)
+	})
+}
+
 func TestSummary_keepsTheResultOfAnObjectThatLosesItsFinalizerWhileUnselected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := beginFinalized(t, settings{}, nil, "a")
