@@ -179,6 +179,31 @@ func TestLead_waitsForAThrottledRelatedKind(t *testing.T) {
 	})
 }
 
+func TestLead_doesNotWaitForOneForbiddenNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.Must(t, w.Put(&corev1.Namespace{Name: "tenant"}))
+		leader := newProcess(w)
+		leader.add("c", false, func(context.Context) {})
+		stopLeader := rig.Start(t, leader)
+		rig.Settle(time.Second)
+
+		standby := newProcess(w)
+		c := hark.New(standby.Manager, hark.Options[corev1.ConfigMap]{
+			Reconcile: rig.DoNothing, Watches: []hark.Watch{hark.Reads[corev1.Secret]().InNamespaces("default", "tenant")},
+		})
+		rig.Start(t, standby)
+		<-c.Synced()
+
+		var began rig.Lines
+		go func() { _ = standby.elector.Lead(t.Context(), func(context.Context, int) { began.Add("work") }) }()
+		w.Inject(harktest.Fault{Resource: "secrets", Namespace: "tenant", Code: http.StatusForbidden})
+		rig.Must(t, stopLeader())
+		rig.Settle(20 * time.Second)
+		began.Want(t, "work")
+	})
+}
+
 // The work may be what a controller waits for, such as installing its CRD.
 func TestLead_doesNotWaitForAControllerThatCannotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

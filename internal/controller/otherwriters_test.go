@@ -259,6 +259,61 @@ func TestWrite_leavesItsCallerHalfOfItsTime(t *testing.T) {
 	})
 }
 
+func TestWrite_tellsItsOwnRemovalsInAnApplyFromThoseOfOthers(t *testing.T) {
+	const head = `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"child"`
+	withFields := patching(types.ApplyPatchType, head+`,"labels":{"a":"b"},"finalizers":["a.example/b"]},"data":{"k":"dg=="}}`)
+	without := patching(types.ApplyPatchType, head+`}}`)
+	testFamily(t, hark.ManagerOptions{}, func(f *family) {
+		f.delayWatch(time.Second)
+		rig.WantEqual(f.t, f.took(withFields)+f.took(without)+f.took(withFields), 0)
+
+		child := rig.Secret("default", "child", "")
+		rig.Must(f.t, f.Change(f.t.Context(), child, func() { delete(child.Labels, "team") }))
+		rig.WantEqual(f.t, f.took(without), time.Second)
+	})
+}
+
+func TestWrite_doesNotWaitIfItBringsAnObjectIntoTheSelection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &family{Rig: rigWithConfigMaps(t, "a"), t: t}
+		rig.Must(t, f.Create(t.Context(), rig.Secret("default", "child", "")))
+		selected := hark.Reads[corev1.Secret]().WithLabelSelector("cached=yes")
+		rig.StartCalling(t, f.Rig, func(context.Context, *hark.Cache, hark.Key) error { return nil }, selected)
+		rig.Settle(time.Minute)
+
+		f.delayWatch(time.Second)
+		rig.WantEqual(t, f.took(patching(types.MergePatchType, `{"metadata":{"labels":{"cached":"yes"}}}`)), 0)
+	})
+}
+
+func TestWrite_letsAReconcileWithManyWritesMeetItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &family{Rig: rigWithConfigMaps(t), t: t}
+		child := rig.Secret("default", "child", "")
+		rig.Must(t, f.Create(t.Context(), child))
+
+		o := rig.Calling(&f.results, func(ctx context.Context, _ *hark.Cache, _ hark.Key) error {
+			for range 20 {
+				rig.Must(t, f.Change(ctx, child, func() { child.Labels["n"] += "1" }))
+				_, err := f.secrets().Patch(ctx, "child", types.MergePatchType, []byte(`{"data":{"k":"dg=="}}`), metav1.PatchOptions{})
+				if err != nil {
+					return err
+				}
+			}
+			time.Sleep(7 * time.Second)
+			return ctx.Err()
+		}, rig.Cached[corev1.Secret]())
+		o.Timeout = 10 * time.Second
+		rig.Start(t, hark.New(f.Manager(), o))
+		rig.Settle(time.Minute)
+
+		f.delayWatch(time.Second)
+		rig.Must(t, f.Create(t.Context(), rig.ConfigMap("a")))
+		rig.Settle(10 * time.Second)
+		f.results.Want(t, "a")
+	})
+}
+
 func TestWrite_doesNotWaitForAChangeThatTheCacheLeavesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &family{Rig: rigWithConfigMaps(t, "a"), t: t}

@@ -72,6 +72,9 @@ type partSet struct {
 	isScopeKnown bool
 
 	endedCounts reflector.Counts // of the watchers that have stopped
+
+	// readable caches the result of ReadableParts. Each step clears it under mu.
+	readable atomic.Pointer[ReadableParts]
 }
 
 // newPartSet returns a set that has no parts until the first followScope. It

@@ -47,23 +47,28 @@ type ReadableParts struct {
 }
 
 // Has reports whether the set includes the part of a namespace.
-func (r ReadableParts) Has(namespace string) bool { return r.names[r.parts.partOf(namespace)] }
+func (r *ReadableParts) Has(namespace string) bool { return r.names[r.parts.partOf(namespace)] }
 
-// ReadableParts returns the parts that can be read now, including those that are leaving.
-// isDivided is false, and the set is not valid, if the scope has no namespaces or shards.
-func (i *Informer) ReadableParts() (readable ReadableParts, isDivided bool) {
+// ReadableParts returns the parts that can be read now, including those that are leaving,
+// or nil if the scope has no namespaces or shards. Calls return the same pointer while
+// no part changes its state.
+func (i *Informer) ReadableParts() *ReadableParts {
 	s := i.parts
 	if !s.isDivided.Load() {
-		return readable, false
+		return nil
 	}
 
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	readable = ReadableParts{parts: s, names: map[string]bool{}}
+	if readable := s.readable.Load(); readable != nil {
+		return readable
+	}
+	readable := &ReadableParts{parts: s, names: map[string]bool{}}
 	for _, name := range s.machine.Parts() {
 		readable.names[name] = s.machine.Part(name).State.IsReadable()
 	}
-	return readable, true
+	s.readable.Store(readable)
+	return readable
 }
 
 // Unlisted returns the parts of the scope that are not listed yet, each with

@@ -50,6 +50,7 @@ func (s *partSet) stepLocked(input func() []placement.Effect) {
 	// now, because a later Stop in the same step may remove it from s.watchers.
 	s.mu.Lock()
 	effects := input()
+	s.readable.Store(nil)
 	watchers := make([]*watcher, len(effects))
 	for at, e := range effects {
 		watchers[at] = s.updateTables(e)

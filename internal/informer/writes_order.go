@@ -19,7 +19,8 @@ import (
 // AwaitWatch blocks until needed returns a version that the watch of a namespace has
 // reached, or 0. It asks again after each change of the Store. It returns true if it has
 // given up because the deadline has passed, and then waits for nothing during the next
-// WaitLimit, so that a late watch does not hold up one write after another.
+// WaitLimit, so that a late watch neither holds up one write after another, nor makes
+// the retry of a reconcile time out again.
 //
 // Nor does it wait for a watch that is failing or has not listed yet, or after
 // the end of ctx.

@@ -1,6 +1,7 @@
 package writes
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -12,26 +13,35 @@ type whole struct {
 	addsOrRemoves bool
 }
 
+// removal stands for an item that a request deletes from a list.
+type removal struct{}
+
+// request says how a request treats the fields that it does not mention.
+type request struct {
+	// removesUnsent is set if it may have removed them.
+	removesUnsent bool
+}
+
 // explains reports whether a request accounts for each difference between two values in
 // the form of JSON. sent is what the request has for that value: a map with the fields that
 // it sets, a list with the items that it merges, or anything else if it sets the value as
 // a whole. The work is linear in the sizes of the values, for a request of a given depth.
-func explains(sent, before, after any) bool {
+func (r request) explains(sent, before, after any) bool {
 	oldItems, wasList := before.([]any)
 	newItems, isList := after.([]any)
 	switch sent := sent.(type) {
 	case []any:
-		return explainsMerge(sent, oldItems, newItems)
+		return r.explainsMerge(sent, oldItems, newItems)
 	case map[string]any:
 		if wasList || isList {
-			return explainsByIndex(sent, oldItems, newItems)
+			return r.explainsByIndex(sent, oldItems, newItems)
 		}
-		return explainsFields(sent, before, after)
+		return r.explainsFields(sent, before, after)
 	}
 	return true
 }
 
-func explainsFields(sent map[string]any, before, after any) bool {
+func (r request) explainsFields(sent map[string]any, before, after any) bool {
 	oldFields, wasMap := before.(map[string]any)
 	newFields, isMap := after.(map[string]any)
 	if !wasMap && !isMap {
@@ -39,30 +49,38 @@ func explainsFields(sent map[string]any, before, after any) bool {
 	}
 
 	for name := range newFields {
-		if !explainsField(sent, name, oldFields[name], newFields[name]) {
+		if !r.explainsField(sent, name, oldFields[name], newFields[name]) {
 			return false
 		}
 	}
 	for name := range oldFields {
-		if _, isKept := newFields[name]; !isKept && !explainsField(sent, name, oldFields[name], nil) {
+		if _, isKept := newFields[name]; !isKept && !r.explainsField(sent, name, oldFields[name], nil) {
 			return false
 		}
 	}
 	return true
 }
 
-func explainsField(sent map[string]any, name string, before, after any) bool {
+func (r request) explainsField(sent map[string]any, name string, before, after any) bool {
 	if value, isSent := sent[name]; isSent {
-		return explains(value, before, after)
+		return r.explains(value, before, after)
 	}
-	return reflect.DeepEqual(before, after)
+	if !r.removesUnsent {
+		return reflect.DeepEqual(before, after)
+	}
+
+	// The removed fields may lie at any depth.
+	if _, isList := after.([]any); isList {
+		return r.explains([]any{}, before, after)
+	}
+	return after == nil || r.explainsFields(nil, before, after)
 }
 
 // explainsByIndex is explains for a list whose items a JSON patch addresses.
-func explainsByIndex(sent map[string]any, before, after []any) bool {
+func (r request) explainsByIndex(sent map[string]any, before, after []any) bool {
 	if len(before) == len(after) {
 		for i := range after {
-			if !explainsField(sent, strconv.Itoa(i), before[i], after[i]) {
+			if !r.explainsField(sent, strconv.Itoa(i), before[i], after[i]) {
 				return false
 			}
 		}
@@ -82,34 +100,53 @@ func explainsByIndex(sent map[string]any, before, after []any) bool {
 // explainsMerge is explains for a list of a strategic merge patch or an apply. Only the
 // server knows the key of such a list. But an item that the request has written contains
 // all that was sent for it, which includes the key.
-func explainsMerge(sent, before, after []any) bool {
+func (r request) explainsMerge(sent, before, after []any) bool {
 	if reflect.DeepEqual(sent, after) {
 		return true
 	}
 
-	before, after = trimEqualEnds(before, after)
-	if len(before) == 0 {
-		before = make([]any, len(after))
-	}
-	if len(before) != len(after) {
-		return false
+	removals := 0
+	for _, item := range sent {
+		if _, isRemoval := item.(removal); isRemoval {
+			removals++
+		}
 	}
 
-	// The server keeps the order of the sent items, so each is looked at only once.
-	for i, item := range after {
-		if reflect.DeepEqual(before[i], item) {
-			continue
-		}
+	// The server keeps the order of the items, so each list is passed only once.
+	before, after = dropCommonItems(trimEqualEnds(before, after))
+	for _, item := range after {
 		at := slices.IndexFunc(sent, func(sentItem any) bool { return contains(item, sentItem) })
-		if at < 0 || !explains(sent[at], before[i], item) {
+		if at < 0 {
+			return false
+		}
+
+		switch {
+		case len(before) > 0 && r.explains(sent[at], before[0], item):
+			before = before[1:]
+		case !r.explains(sent[at], nil, item):
 			return false
 		}
 		sent = sent[at+1:]
 	}
-	return true
+	return r.removesUnsent || len(before) <= removals
 }
 
-// contains reports whether an item has each string, number and boolean that was sent for it.
+// dropCommonItems returns the items of each list that the other one lacks.
+func dropCommonItems(a, b []any) (onlyInA, onlyInB []any) {
+	// Package fmt prints a map in the order of its keys.
+	text := func(item any) string { return fmt.Sprintf("%#v", item) }
+	without := func(items, others []any) []any {
+		isCommon := make(map[string]bool, len(others))
+		for _, item := range others {
+			isCommon[text(item)] = true
+		}
+		return slices.DeleteFunc(slices.Clone(items), func(item any) bool { return isCommon[text(item)] })
+	}
+	return without(a, b), without(b, a)
+}
+
+// contains reports whether an item agrees with each string, number and boolean that was sent
+// for it. The item may lack a field, because its value is empty, or because a view omits it.
 func contains(item, sent any) bool {
 	fields, _ := item.(map[string]any)
 	sentFields, isMap := sent.(map[string]any)
@@ -119,10 +156,8 @@ func contains(item, sent any) bool {
 
 	for name, value := range sentFields {
 		switch value.(type) {
-		case nil, []any, map[string]any:
-			// These cannot be part of a key.
-		default:
-			if fields[name] != value {
+		case string, int64, float64, bool:
+			if stored, exists := fields[name]; exists && stored != value {
 				return false
 			}
 		}

@@ -38,7 +38,7 @@ func TestOthersVersion_findsWhatTheRequestDoesNotExplain(t *testing.T) {
 		"a later version":        {merge, `{"metadata":{"resourceVersion":"7"}}`, `{}`, `{}`, 7},
 		"stringData":             {merge, `{"stringData":{"a":"v"}}`, `{}`, `{"data":{"a":"dg=="}}`, 0},
 		"data beside stringData": {merge, `{"stringData":{"a":"v"}}`, `{}`, `{"data":{"a":"dg==","b":""}}`, written},
-		"an unreadable request":  {merge, `a: 1`, `{}`, `{"a":1}`, written},
+		"an unreadable request":  {merge, `{"a":`, `{}`, `{"a":1}`, written},
 
 		"a merged item":            {strategic, `{"l":[{"k":2,"v":1}]}`, `{"l":[{"k":1},{"k":2,"w":1}]}`, `{"l":[{"k":1},{"k":2,"v":1,"w":1}]}`, 0},
 		"two merged items":         {strategic, `{"l":[{"k":1,"v":1},{"k":3,"v":1}]}`, `{"l":[{"k":1},{"k":2},{"k":3}]}`, `{"l":[{"k":1,"v":1},{"k":2},{"k":3,"v":1}]}`, 0},
@@ -48,6 +48,15 @@ func TestOthersVersion_findsWhatTheRequestDoesNotExplain(t *testing.T) {
 		"another new item":         {strategic, `{"l":["b"]}`, `{"l":["a"]}`, `{"l":["a","b","c"]}`, written},
 		"another removed item":     {strategic, `{"l":["b"]}`, `{"l":["a","b","c"]}`, `{"l":["b","c"]}`, written},
 
+		"a changed and a new item": {strategic, `{"l":[{"k":3},{"k":1,"v":1}]}`, `{"l":[{"k":1,"w":1},{"k":2}]}`, `{"l":[{"k":3},{"k":1,"v":1,"w":1},{"k":2}]}`, 0},
+		"an item without its key":  {strategic, `{"l":[{"k":1,"v":1}]}`, `{"l":[{"v":0}]}`, `{"l":[{"v":1}]}`, 0},
+		"a deleted item":           {strategic, `{"l":[{"k":1,"$patch":"delete"}]}`, `{"l":[{"k":1},{"k":2}]}`, `{"l":[{"k":2}]}`, 0},
+		"a deleted string":         {strategic, `{"$deleteFromPrimitiveList/l":["a"]}`, `{"l":["a","b"]}`, `{"l":["b"]}`, 0},
+		"two strings for one":      {strategic, `{"$deleteFromPrimitiveList/l":["a"]}`, `{"l":["a","b"]}`, `{}`, written},
+		"a replacing directive":    {strategic, `{"l":[{"k":3},{"$patch":"replace"}]}`, `{"l":[{"k":1}]}`, `{"l":[{"k":3,"d":1}]}`, 0},
+		"an apply in YAML":         {types.ApplyPatchType, `a: 1`, `{}`, `{"a":1}`, 0},
+
+		"a move":                   {operations, `[{"op":"move","from":"/a","path":"/b"}]`, `{"a":1}`, `{"b":1}`, 0},
 		"an escaped name":          {operations, `[{"op":"add","path":"/m/a~1b","value":1}]`, `{}`, `{"m":{"a/b":1}}`, 0},
 		"a tested value":           {operations, `[{"op":"test","path":"/a","value":1}]`, `{}`, `{"a":1}`, written},
 		"an item by its index":     {operations, `[{"op":"replace","path":"/l/1/v","value":1}]`, `{"l":[{},{}]}`, `{"l":[{},{"v":1}]}`, 0},
@@ -71,6 +80,7 @@ func TestOthersVersion_findsWhatTheRequestDoesNotExplain(t *testing.T) {
 			w.sent.Header.Set("Content-Type", string(c.request))
 
 			object := must.Get(wire.NewObject(wire.JSON, []byte(`{"metadata":{"name":"a","resourceVersion":"5"}}`)))
+			w.Object = object
 			got := w.OthersVersion(object, func() (before, after map[string]any, err error) {
 				err = errors.Join(json.Unmarshal([]byte(c.before), &before), json.Unmarshal([]byte(c.after), &after))
 				if err != nil {

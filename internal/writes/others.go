@@ -2,13 +2,12 @@ package writes
 
 import (
 	"net/http"
-	"strconv"
-	"strings"
+	"reflect"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
@@ -58,117 +57,49 @@ func (w *Write) OthersVersion(
 	if w.Method == http.MethodPut {
 		sent = w.replacedFields(before, after)
 	}
-	if explains(sent, before, after) {
+	isExplained := request{}.explains(sent, before, after) ||
+		(w.isOnlyRemover(cached) && request{removesUnsent: true}.explains(sent, before, after))
+	if isExplained {
 		return 0
 	}
 	return w.Version
 }
 
-// sentFields returns the fields that a deletion or patch sets, as explains expects them,
-// and the version that the request names, or 0. It leaves out what it cannot read.
-func (w *Write) sentFields() (sent map[string]any, basedOn uint64) {
-	switch {
-	case w.Method == http.MethodPut:
-		return nil, sentVersion(w.sent)
-	case w.Deletes():
-		return map[string]any{"metadata": map[string]any{
-			"deletionTimestamp":          whole{},
-			"deletionGracePeriodSeconds": whole{},
-			"finalizers":                 []any{metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents},
-		}}, 0
+// MaySetLabels reports whether the request is an update, or a patch of labels.
+func (w *Write) MaySetLabels() bool {
+	if w.Method != http.MethodPatch {
+		return w.Method == http.MethodPut && w.Subresource == ""
 	}
-
-	body, _ := requestBody(w.sent)
-	patchType := types.PatchType(w.sent.Header.Get("Content-Type"))
-	if patchType == types.JSONPatchType {
-		return fieldsOfJSONPatch(body), 0
-	}
-	if json.Unmarshal(body, &sent) != nil {
-		return nil, 0
-	}
-
-	version, _, _ := unstructured.NestedString(sent, "metadata", "resourceVersion")
-	basedOn, _ = strconv.ParseUint(version, 10, 64) // 0 after an error
-	if patchType == types.MergePatchType {
-		markListsAsWhole(sent)
-	}
-
-	// The server stores the stringData of a Secret under data.
-	if text, ok := sent["stringData"].(map[string]any); ok && w.Resource.Resource == "secrets" {
-		for name := range text {
-			setSent(sent, []string{"data", name}, whole{})
-		}
-	}
-	return sent, basedOn
+	sent, _ := w.sentFields()
+	metadata, _ := sent["metadata"].(map[string]any)
+	_, setsLabels := metadata["labels"]
+	return setsLabels
 }
 
-// replacedFields returns the top-level fields that an update replaces. That is the status
-// for the subresource of that name, and everything else for the object itself.
-func (w *Write) replacedFields(states ...map[string]any) map[string]any {
-	replaced := map[string]any{}
-	for _, state := range states {
-		for name := range state {
-			if name == w.Subresource || (w.Subresource == "" && name != "status") {
-				replaced[name] = whole{}
-			}
-		}
+// isOnlyRemover reports whether the write is an apply, which removes the fields that it no
+// longer sets, and no other manager has lost a field since cached.
+func (w *Write) isOnlyRemover(cached *wire.Object) bool {
+	if w.patchType() != types.ApplyPatchType {
+		return false
 	}
-	return replaced
+
+	manager := w.sent.URL.Query().Get("fieldManager")
+	ofOthers := func(object *wire.Object) (entries []metav1.ManagedFieldsEntry, isKnown bool) {
+		var partial metav1.PartialObjectMetadata
+		err := unmarshal(object.Encoding(), object.AppendBytes(nil), &partial)
+		isKnown = err == nil && len(partial.ManagedFields) > 0
+		return slices.DeleteFunc(partial.ManagedFields, func(e metav1.ManagedFieldsEntry) bool {
+			return e.Manager == manager && e.Operation == metav1.ManagedFieldsOperationApply
+		}), isKnown
+	}
+
+	before, wasKnown := ofOthers(cached)
+	after, isKnown := ofOthers(w.Object)
+	return wasKnown && isKnown && slices.EqualFunc(before, after, func(a, b metav1.ManagedFieldsEntry) bool {
+		return a.Manager == b.Manager && reflect.DeepEqual(a.FieldsV1, b.FieldsV1)
+	})
 }
 
-// markListsAsWhole prepares a JSON merge patch, which never merges a list.
-func markListsAsWhole(patch map[string]any) {
-	for name, value := range patch {
-		switch value := value.(type) {
-		case []any:
-			patch[name] = whole{}
-		case map[string]any:
-			markListsAsWhole(value)
-		}
-	}
-}
-
-// pointerEscapes undoes the escapes of RFC 6901.
-var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
-
-// fieldsOfJSONPatch returns the targets of the operations of RFC 6902. The index of an
-// item is a name like any other.
-func fieldsOfJSONPatch(body []byte) map[string]any {
-	var operations []struct {
-		Op   string `json:"op"`
-		Path string `json:"path"`
-	}
-	if json.Unmarshal(body, &operations) != nil {
-		return nil
-	}
-
-	sent := map[string]any{}
-	for _, operation := range operations {
-		pointer, isValid := strings.CutPrefix(operation.Path, "/")
-		if !isValid || operation.Op == "test" {
-			continue
-		}
-
-		path := strings.Split(pointer, "/")
-		for i := range path {
-			path[i] = pointerEscapes.Replace(path[i])
-		}
-		setSent(sent, path, whole{addsOrRemoves: operation.Op == "add" || operation.Op == "remove"})
-	}
-	return sent
-}
-
-// setSent adds a field, unless one of its parents is set as a whole.
-func setSent(sent map[string]any, path []string, value whole) {
-	for _, name := range path[:len(path)-1] {
-		if _, exists := sent[name]; !exists {
-			sent[name] = map[string]any{}
-		}
-		inner, isMap := sent[name].(map[string]any)
-		if !isMap {
-			return
-		}
-		sent = inner
-	}
-	sent[path[len(path)-1]] = value
+func (w *Write) patchType() types.PatchType {
+	return types.PatchType(w.sent.Header.Get("Content-Type"))
 }

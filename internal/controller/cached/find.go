@@ -48,16 +48,18 @@ func (k *Kind) find(r Reader, q *reads.Query) (found []*wire.Object, failure err
 // scopeSnapshot holds the namespaces that an informer had at one moment.
 type scopeSnapshot struct {
 	rule     factory.Rule
-	readable informer.ReadableParts
+	readable *informer.ReadableParts
 }
 
 func (s scopeSnapshot) lacks(o *wire.Object) bool { return !s.readable.Has(o.Key().Namespace) }
 
-// snapshotScopes appends a snapshot for each informer whose namespaces can change.
+// snapshotScopes appends a snapshot for each informer whose namespaces can change, unless
+// it has not changed since an earlier one.
 func (k *Kind) snapshotScopes(snapshots []scopeSnapshot) []scopeSnapshot {
 	for _, i := range k.Informers {
-		if readable, isDivided := i.Informer.ReadableParts(); isDivided {
-			snapshots = append(snapshots, scopeSnapshot{rule: i.Rule(), readable: readable})
+		s := scopeSnapshot{rule: i.Rule(), readable: i.Informer.ReadableParts()}
+		if s.readable != nil && !slices.Contains(snapshots, s) {
+			snapshots = append(snapshots, s)
 		}
 	}
 	return snapshots
