@@ -12,6 +12,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
+	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -56,8 +57,8 @@ func (o Owner) waitsForChildren() bool {
 
 // fetchOwner returns the server's state of an owner. It is nil if the owner is gone,
 // even if another object has its name now.
-func (c *Client) fetchOwner(ctx context.Context, owner Owner) (*wire.Object, error) {
-	present, err := endpoint{client: c, kind: owner.Kind, key: owner.Object.Key()}.fetch(ctx, metadataOnly)
+func (c *Client) fetchOwner(ctx context.Context, owner Owner, form listwatch.Options) (*wire.Object, error) {
+	present, err := endpoint{client: c, kind: owner.Kind, key: owner.Object.Key()}.fetch(ctx, form)
 	if err != nil || present == nil || present.UID() != owner.Object.UID() {
 		return nil, err
 	}
@@ -127,7 +128,7 @@ func (w *write) adopt(ctx context.Context) error {
 
 	// The deletion of the owner may be what has released the child, and the cache may not
 	// show that yet. The garbage collector would then delete the adopted child.
-	present, err := w.client.fetchOwner(ctx, w.owner)
+	present, err := w.client.fetchOwner(ctx, w.owner, metadataOnly)
 	if err != nil {
 		return err
 	}

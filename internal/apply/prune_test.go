@@ -2,6 +2,8 @@ package apply_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -9,11 +11,14 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/kube"
 )
 
 // testPruning runs a test whose controller keeps a Secret for each key of its parent. It
@@ -84,6 +89,86 @@ func TestPrune_leavesAChildThatTheServersOwnerWantsAgain(t *testing.T) {
 		rig.Settle(5 * time.Second)
 		f.wantConflict()
 		f.wantSecrets("x", "y")
+	})
+}
+
+// A Service has no generation, by which a change of its spec could be told from others.
+func TestPrune_deletesAfterTheReconcileHasWrittenToItsOwner(t *testing.T) {
+	type write = func(context.Context, *hark.Cache, typedcore.ServiceInterface, *corev1.Service) error
+	stamp := func(field string) write {
+		return func(ctx context.Context, _ *hark.Cache, api typedcore.ServiceInterface, owner *corev1.Service) error {
+			patch := fmt.Appendf(nil, `{"metadata": {%q: {"checked": "%d"}}}`, field, time.Now().UnixNano())
+			return rig.ErrorOf(api.Patch(ctx, owner.Name, types.MergePatchType, patch, metav1.PatchOptions{}))
+		}
+	}
+	updateStatus := func(ctx context.Context, c *hark.Cache, _ typedcore.ServiceInterface, owner *corev1.Service) error {
+		owner.Status.Conditions = []metav1.Condition{{Type: "Checked", Message: time.Now().String()}}
+		return hark.UpdateStatus(ctx, c, owner)
+	}
+
+	for name, writeOwner := range map[string]write{
+		"an annotation": stamp("annotations"),
+		"a label":       stamp("labels"),
+		"the status":    updateStatus,
+	} {
+		t.Run(name, func(t *testing.T) {
+			testFamily(t, func(f *family) {
+				owner := &corev1.Service{Namespace: "default", Name: "a"}
+				rig.Must(f.t, f.Create(f.t.Context(), owner))
+				api := f.Clientset().CoreV1().Services("default")
+
+				rig.Start(f.t, hark.New(f.Manager(), hark.Options[corev1.Service]{
+					Watches: []hark.Watch{hark.Owns[corev1.Secret]()},
+					Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, s *corev1.Service) (hark.Result, error) {
+						if s.Spec.ExternalName == "" {
+							return hark.Result{}, rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("x", "")))
+						}
+						time.Sleep(100 * time.Millisecond)
+						if err := writeOwner(ctx, c, api, s); err != nil {
+							return hark.Result{}, err
+						}
+						return hark.Result{}, hark.Prune[corev1.Secret](ctx, c)
+					},
+				}))
+				rig.Settle(time.Second)
+				f.wantSecrets("x")
+
+				f.change(owner, func() { owner.Spec.ExternalName = "example.com" })
+				f.wantSecrets()
+			})
+		})
+	}
+}
+
+type parentView struct {
+	kube.View[corev1.ConfigMap]
+	Data map[string]string `json:"data"`
+}
+
+func TestPrune_deletesForAnOwnerThatIsCachedInPart(t *testing.T) {
+	t.Run("a view", testPruningAfterAStamp[parentView])
+	t.Run("metadata", testPruningAfterAStamp[metav1.PartialObjectMetadata])
+}
+
+func testPruningAfterAStamp[Parent any](t *testing.T) {
+	testFamily(t, func(f *family) {
+		reconcile := func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *Parent) (hark.Result, error) {
+			_, applyErr := hark.Apply[corev1.Secret](ctx, c, applycore.Secret("x", ""))
+			stampErr := f.Change(ctx, f.parent, func() { f.parent.Annotations = map[string]string{"checked": "1"} })
+			f.failure.Store(new(errors.Join(applyErr, stampErr, hark.Prune[corev1.Secret](ctx, c))))
+
+			// Only the first reconcile counts.
+			<-ctx.Done()
+			return hark.Result{}, nil
+		}
+		rig.Start(f.t, hark.New(f.Manager(), hark.Options[Parent]{
+			GVK:       corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+			Watches:   []hark.Watch{hark.Owns[corev1.Secret]()},
+			Reconcile: reconcile,
+		}))
+		rig.Settle(time.Second)
+		rig.Must(f.t, *f.failure.Load())
+		f.wantSecrets()
 	})
 }
 

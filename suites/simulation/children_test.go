@@ -33,7 +33,7 @@ import (
 // Here a controller of Pods applies a ConfigMap with the annotations of each, and
 // writes the outcome into its status. Other writers change, release, replace and
 // delete both, and rotate a password that it carries over. It also keeps a second child
-// while the Pod has the annotation y, and prunes it otherwise. All that happens
+// while the Pod has a node selector, and prunes it otherwise. All that happens
 // while watches are late, responses get lost and the process restarts.
 func TestWrites_repairOnlyWhatTheirOwnerControls(t *testing.T) {
 	runSmallSimulation(t, *seeds/2, "Apply or UpdateStatus is wrong", func(t *testing.T, r random) {
@@ -128,7 +128,7 @@ func (o *operator) start() {
 // extraSuffix ends the name of a parent's second child.
 const extraSuffix = "-extra"
 
-func wantsExtra(pod *corev1.Pod) bool { return pod.Annotations["y"] != "" }
+func wantsExtra(pod *corev1.Pod) bool { return len(pod.Spec.NodeSelector) > 0 }
 
 // reconcile does not fail if it is refused, so only an event can make it run again.
 func (o *operator) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, pod *corev1.Pod) (hark.Result, error) {
@@ -376,6 +376,10 @@ func (o *operator) editParent(name string) {
 	o.change(name, "edit the parent", func(ctx context.Context, parent *corev1.Pod, _ *corev1.ConfigMap) error {
 		o.changed[name] = time.Now()
 		parent.Annotations = o.withOneChange(parent.Annotations, pick(o.random, "1", "2"))
+		parent.Spec.NodeSelector = nil
+		if y := parent.Annotations["y"]; y != "" {
+			parent.Spec.NodeSelector = map[string]string{"y": y}
+		}
 		if parent.UID == "" {
 			return o.server.Create(ctx, parent)
 		}
