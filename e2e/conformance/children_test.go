@@ -206,6 +206,14 @@ var contradictions = []contradiction{{
 	removed: `spec.template.spec.containers[name=\"web\"].env[name=\"A\"].valueFrom`,
 	foreign: "{..env[1].valueFrom.secretKeyRef.name} {..containers[1].name}", wantForeign: "s side",
 }, {
+	name: "a spec with another name", kind: "v1 PodTemplate",
+	before: "template: {spec: {containers: [{name: web, image: web, livenessProbe: {tcpSocket: {port: 80}}}]}}",
+	edit: "[{op: add, path: /template/spec/containers/0/livenessProbe, " +
+		"value: {exec: {command: [a]}, timeoutSeconds: 7}}]",
+	template: "{..livenessProbe.tcpSocket.port}{..livenessProbe.exec}", want: "80",
+	removed: `template.spec.containers[name=\"web\"].livenessProbe.exec`,
+	foreign: "{..livenessProbe.timeoutSeconds}", wantForeign: "7",
+}, {
 	name: "a handler", kind: "apps/v1 StatefulSet", before: workload("", "", "livenessProbe: {tcpSocket: {port: 80}}"),
 	edit:     "[{op: add, path: " + inContainer + "/livenessProbe, value: {exec: {command: [a]}, timeoutSeconds: 7}}]",
 	template: "{..livenessProbe.tcpSocket.port}{..livenessProbe.exec}", want: "80",

@@ -41,10 +41,7 @@ const (
 	accountAlias = "serviceAccount"
 )
 
-var (
-	specPath     = pathOf("spec")
-	replicasPath = pathOf("spec", "replicas")
-)
+var replicasPath = pathOf("spec", "replicas")
 
 // resolveAccountAlias sets serviceAccountName in a configuration that has only the alias.
 // Otherwise the server's copy there would win against each later change.

@@ -15,9 +15,11 @@ import (
 // them, and widens that area until the server accepts the rest. It then spares as many
 // suspects as it can, and looks inside each remaining one in the same way. So a sidecar
 // that mounts a dropped volume loses only that mount.
-func findContradictions(sum *sum, causes []pattern, dryRun func(map[string]any) error) ([]fieldpath.Path, error) {
+func findContradictions(
+	sum *sum, specName string, causes []pattern, dryRun func(map[string]any) error,
+) ([]fieldpath.Path, error) {
 	s := &search{sum: sum, causes: causes, dryRun: dryRun, verdicts: map[digest]verdict{}}
-	found := s.findIn(specPath, nil)
+	found := s.findIn(pathOf(specName), nil)
 
 	// If the sum is valid as it is, it differs from the server's, and proves nothing.
 	if len(found) == 0 || s.judge(nil).isAccepted || s.err != nil {
@@ -101,7 +103,7 @@ var areas = []func(cause pattern) pattern{
 		return pattern(strings.Join(names[:min(2, len(names))], "."))
 	},
 
-	func(pattern) pattern { return "spec" },
+	func(pattern) pattern { return everything },
 }
 
 // sufficient returns suspects without which the sum is accepted, or none. It spares

@@ -54,7 +54,7 @@ func (w *write) takeOverIn(ctx context.Context, child *wire.Object) (*wire.Objec
 			continue
 		}
 		if w.isCreator(e, owners.own) {
-			remove(e.set, possibleDefaults(e.set, owners.own))
+			remove(e.set, possibleDefaults(e.set, owners.own, w.config.specName()))
 		}
 		remove(e.set, owners.own)
 	}
@@ -82,7 +82,7 @@ func (w *write) isCreator(e entry, own *fieldpath.Set) bool {
 // They would keep half of a struct alive, such as a probe without its handler. They
 // cannot be told from the creator's own values, so they are all fields of the spec,
 // except those in list items that the manager has not applied.
-func possibleDefaults(created, own *fieldpath.Set) *fieldpath.Set {
+func possibleDefaults(created, own *fieldpath.Set, specName string) *fieldpath.Set {
 	isInForeignItem := func(path fieldpath.Path) bool {
 		for i, e := range path {
 			if e.FieldName == nil && !own.Has(path[:i+1]) {
@@ -94,7 +94,7 @@ func possibleDefaults(created, own *fieldpath.Set) *fieldpath.Set {
 
 	defaults := fieldpath.NewSet()
 	for path := range created.All() {
-		if path[0].Equals(specPath[0]) && !isInForeignItem(path) {
+		if path[0].Equals(fieldpath.FieldNameElement(specName)) && !isInForeignItem(path) {
 			defaults.Insert(path)
 		}
 	}
