@@ -23,6 +23,10 @@ type seenChildren struct {
 	mu      sync.Mutex
 	objects map[seenKey]seenChild
 	lists   map[*watchedKind][]*reads.Query
+
+	// firstListed has the result of the first list of each kind, sorted by key. Copying it
+	// into objects would slow down every such list, although few are followed by a write.
+	firstListed map[*watchedKind][]*wire.Object
 }
 
 type seenKey struct {
@@ -48,13 +52,14 @@ func (s *seenChildren) noteGet(watched *watchedKind, key watch.Key, found *wire.
 	at := seenKey{watched, key}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if first, ok := s.objects[at]; ok {
+	if first, ok := s.find(at); ok {
 		found = first.object
 	}
 	s.set(at, seenChild{object: found})
 }
 
-// noteList must be called with the result of each list.
+// noteList must be called with the result of each list, which must be sorted by key, and
+// must not change afterwards.
 func (s *seenChildren) noteList(q *Query, found []*wire.Object) {
 	if s == nil || len(q.kind.forms) == 0 {
 		return
@@ -64,11 +69,17 @@ func (s *seenChildren) noteList(q *Query, found []*wire.Object) {
 	defer s.mu.Unlock()
 	if s.lists == nil {
 		s.lists = map[*watchedKind][]*reads.Query{}
+		s.firstListed = map[*watchedKind][]*wire.Object{}
 	}
 	s.lists[q.kind] = append(s.lists[q.kind], new(q.terms))
+	if len(s.lists[q.kind]) == 1 {
+		s.firstListed[q.kind] = found
+		return
+	}
+
 	for _, object := range found {
 		at := seenKey{q.kind, object.Key()}
-		if _, ok := s.objects[at]; !ok {
+		if _, ok := s.find(at); !ok {
 			s.set(at, seenChild{object: object, isOnlyListed: true})
 		}
 	}
@@ -80,10 +91,26 @@ func (s *seenChildren) noteApplied(watched *watchedKind, applied *wire.Object) {
 	defer s.mu.Unlock()
 	for _, form := range watched.forms {
 		at := seenKey{form, applied.Key()}
-		if _, ok := s.objects[at]; ok || form == watched {
+		if _, ok := s.find(at); ok || form == watched {
 			s.set(at, seenChild{object: applied})
 		}
 	}
+}
+
+// find returns what the reconcile has seen of a child, if anything. s.mu must be held.
+func (s *seenChildren) find(at seenKey) (child seenChild, isSeen bool) {
+	if child, ok := s.objects[at]; ok {
+		return child, true
+	}
+
+	listed := s.firstListed[at.kind]
+	i, isListed := slices.BinarySearchFunc(listed, at.key, func(o *wire.Object, key watch.Key) int {
+		return o.Key().Compare(key)
+	})
+	if !isListed {
+		return seenChild{}, false
+	}
+	return seenChild{object: listed[i], isOnlyListed: true}, true
 }
 
 func (s *seenChildren) set(at seenKey, child seenChild) {
@@ -102,7 +129,7 @@ func (s *seenChildren) basisOf(watched *watchedKind, config *apply.Config, cache
 	s.mu.Lock()
 	for _, form := range watched.forms {
 		isListed = isListed || len(s.lists[form]) > 0
-		if child, ok := s.objects[seenKey{form, config.Key}]; ok {
+		if child, ok := s.find(seenKey{form, config.Key}); ok {
 			basis.Reads = append(basis.Reads, apply.Read{Child: child.object, GoType: form.goType})
 			isGot = isGot || !child.isOnlyListed
 		}
