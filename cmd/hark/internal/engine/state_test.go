@@ -452,6 +452,20 @@ func TestParseState_rejectsInvalidFiles(t *testing.T) {
 	}
 }
 
+func TestParseState_rejectsAResourceThatNoObjectHas(t *testing.T) {
+	for resource, isValid := range map[string]bool{
+		"configmaps": true, "s3-buckets.v2.example.com": true,
+		"ConfigMaps": false, "configmaps.": false, " configmaps ": false, "ｐｏｄｓ": false,
+	} {
+		content := `{"schema":"` + stateSchema + `","keys":[{"resource":"` + resource + `","name":"a"}]}`
+		_, err := parseState([]byte(content))
+		isRefused := errors.Is(err, ErrNoState) && strings.Contains(err.Error(), resource)
+		if isRefused == isValid {
+			t.Errorf("%q: %v", resource, err)
+		}
+	}
+}
+
 func FuzzAStateFileNeverPanics(f *testing.F) {
 	f.Add([]byte(`{"schema":"` + stateSchema +
 		`","keys":[{"resource":"pods","name":"a","tries":1,"parked":"2026-01-02T03:04:05Z"}]}`))

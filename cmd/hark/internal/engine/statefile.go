@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/gocampus/hark/cmd/hark/internal/atomicfile"
 )
@@ -137,6 +138,12 @@ func parseKeys(content []byte) (keys []SavedKey, err error) {
 		hasNegativeCount := kept.Tries < 0 || kept.Failures < 0
 		if lacksName || hasNegativeCount {
 			return nil, fmt.Errorf("key %d is incomplete", len(keys)+1)
+		}
+
+		// No object would match such a key, so its own would silently be unparked.
+		if len(validation.IsDNS1123Subdomain(kept.Resource)) > 0 {
+			return nil, fmt.Errorf("key %d has the resource %.100q; want a plural in lower case, "+
+				"such as deployments.apps", len(keys)+1, kept.Resource)
 		}
 		kept.Error = truncate(kept.Error)
 		keys = append(keys, kept)
