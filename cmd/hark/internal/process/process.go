@@ -53,7 +53,7 @@ type Spec struct {
 	// AfterJobs, unless it is nil, is called once when the group has ended, and so
 	// have the jobs that have left it with setsid. That may be long after Wait has
 	// returned. It is also called if the program cannot be started. A job that closes
-	// the descriptors which it has inherited is not waited for.
+	// the descriptors which it has inherited is not waited for: see ValuesInUse.
 	AfterJobs func()
 }
 

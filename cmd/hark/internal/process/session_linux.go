@@ -61,13 +61,27 @@ func runsInSession(pid, session int) bool {
 
 // hasEnded reports whether a process is a zombie, or is gone.
 func hasEnded(pid int) bool {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return true
-	}
+	// Z means zombie, and X dead.
+	state := statField(strconv.Itoa(pid), stateField)
+	return state == "" || state == "Z" || state == "X"
+}
+
+// The numbers that proc_pid_stat(5) gives to the fields.
+const (
+	stateField     = 3
+	startTimeField = 22
+)
+
+// statField returns a field of /proc/PID/stat, from stateField on, or "" if there is
+// no such process.
+func statField(pid string, number int) string {
+	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
 
 	// The file reads "4711 (sh) Z ...". The state follows the name, which may
-	// itself contain parentheses. Z means zombie, and X dead.
-	state := stat[bytes.LastIndexByte(stat, ')')+1:]
-	return bytes.HasPrefix(state, []byte(" Z")) || bytes.HasPrefix(state, []byte(" X"))
+	// itself contain parentheses.
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+	if len(fields) <= number-stateField {
+		return ""
+	}
+	return string(fields[number-stateField])
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -200,12 +201,31 @@ func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
 
 func TestRun_keepsTheKubeconfigOfAJobThatOutlivesItsRun(t *testing.T) {
 	testenv.NeedsPrograms(t, "sh", "sleep", "setsid")
+
+	// The jobs end with the test, whose end removes the directory.
+	const waits = `while [ -d "$JOB_DIR" ]; do sleep 0.1; done`
+	t.Run("shell", func(t *testing.T) {
+		expectJobKeepsKubeconfig(t, strings.Replace(setsidRecipe(t), "JOB", waits, 1))
+	})
+
+	// Python's subprocess starts a job in this way.
+	t.Run("closed descriptors", func(t *testing.T) {
+		if runtime.GOOS != "linux" {
+			t.Skip("only Linux shows the environment of a job")
+		}
+		testenv.NeedsPrograms(t, "bash")
+		expectJobKeepsKubeconfig(t, `setsid bash -c '`+
+			`for n in {3..63}; do eval "exec $n>&-"; done; ( `+waits+` ) >/dev/null 2>&1 &'`)
+	})
+}
+
+// expectJobKeepsKubeconfig lets one run start a job with a shell command, and many
+// runs in other namespaces follow.
+func expectJobKeepsKubeconfig(t *testing.T, job string) {
 	c := newCluster(t, harktest.Options{})
 	c.createConfigMap("job", "1")
 	t.Setenv("JOB_DIR", t.TempDir())
 
-	// The job ends with the test, whose end removes the directory.
-	job := strings.Replace(setsidRecipe(t), "JOB", `while [ -d "$JOB_DIR" ]; do sleep 0.1; done`, 1)
 	script := `case $HARK_NAME in job) ` + job + `; echo "<$KUBECONFIG>";; last) echo "the end";; esac`
 	hark := c.run("configmaps", "-A", "--workers=1", "--", "sh", "-c", script)
 	path := programConfigPath(t, hark)

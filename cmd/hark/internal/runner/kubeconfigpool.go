@@ -14,16 +14,24 @@ import (
 	"sync"
 	"time"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/hook"
+	"github.com/gocampus/hark/cmd/hark/internal/process"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
 )
 
-// maxIdleKubeconfigs limits the files that no process is known to use.
-const maxIdleKubeconfigs = 128
+const (
+	// maxIdleKubeconfigs limits the files that no process is known to use.
+	maxIdleKubeconfigs = 128
+
+	// discardedAtOnce is how many of them go when that limit is exceeded. They share
+	// the cost of one search for their users.
+	discardedAtOnce = maxIdleKubeconfigs / 2
+)
 
 // kubeconfigPool implements hook.Kubeconfigs. It is safe for concurrent use.
 //
@@ -33,7 +41,7 @@ const maxIdleKubeconfigs = 128
 // A released file stays, and a later run in the same namespace gets it again, unless
 // somebody has edited it. It never passes to a run in another namespace, because a
 // job that has escaped package process may still read it. Beyond maxIdleKubeconfigs,
-// the file that was released first is removed.
+// the files that were released first are discarded.
 type kubeconfigPool struct {
 	env *cmdutil.Env
 
@@ -46,6 +54,7 @@ type kubeconfigPool struct {
 	template kubeconfigTemplate // of config, or of an earlier one
 	inUse    map[*kubeconfigFile]bool
 	idle     []*kubeconfigFile // in the order of their release
+	held     []*kubeconfigFile // discarded, but a job was still using them
 	isClosed bool
 }
 
@@ -85,7 +94,7 @@ func (p *kubeconfigPool) Acquire(namespace string) (hook.Kubeconfig, error) {
 }
 
 // takeIdle takes a file that nobody has edited out of p.idle, or returns nil. It
-// removes those that it finds to be edited. The caller holds mu.
+// discards those that it finds to be edited. The caller holds mu.
 func (p *kubeconfigPool) takeIdle(namespace string) *kubeconfigFile {
 	for i, f := range slices.Backward(p.idle) {
 		if f.namespace != namespace {
@@ -98,14 +107,34 @@ func (p *kubeconfigPool) takeIdle(namespace string) *kubeconfigFile {
 		if f.isUnedited() {
 			return f
 		}
-		f.remove()
+		p.discard(f)
 	}
 	return nil
 }
 
+// discard removes files that no run is going to get. If the environment of a process
+// still names one, that waits for a later call. Such a process is a job that has
+// closed its descriptors, so that its end is not reported. The caller holds mu.
+func (p *kubeconfigPool) discard(files ...*kubeconfigFile) {
+	named := sets.Set[string]{}
+	for _, list := range process.ValuesInUse(clientcmd.RecommendedConfigPathEnvVar) {
+		named.Insert(filepath.SplitList(list)...)
+	}
+
+	files = slices.Concat(p.held, files)
+	p.held = nil
+	for _, f := range files {
+		if named.Has(f.path) {
+			p.held = append(p.held, f)
+		} else {
+			_ = p.dir.root.Remove(f.name) // or else it goes with the directory
+		}
+	}
+}
+
 // files returns all files. The caller holds mu.
 func (p *kubeconfigPool) files() []*kubeconfigFile {
-	return slices.AppendSeq(slices.Clone(p.idle), maps.Keys(p.inUse))
+	return slices.AppendSeq(slices.Concat(p.idle, p.held), maps.Keys(p.inUse))
 }
 
 // renew passes a connection on to all files, and restores those that have been
@@ -162,14 +191,9 @@ func (f *kubeconfigFile) Release() {
 	delete(p.inUse, f)
 	p.idle = append(p.idle, f)
 	if len(p.idle) > maxIdleKubeconfigs {
-		p.idle[0].remove()
-		p.idle = slices.Delete(p.idle, 0, 1)
+		p.discard(p.idle[:discardedAtOnce]...)
+		p.idle = slices.Delete(p.idle, 0, discardedAtOnce)
 	}
-}
-
-// remove deletes the file. The caller holds the pool's mu.
-func (f *kubeconfigFile) remove() {
-	_ = f.pool.dir.root.Remove(f.name) // or else it goes with the directory
 }
 
 // Prepare implements hook.Kubeconfig.

@@ -34,7 +34,9 @@ func TestShareConnection_keepsFewFilesForManyNamespaces(t *testing.T) {
 		// The oldest file stays, because it is still in use.
 		s.awaitPoll()
 		rig.WantEqual(t, namespaceIn(s.path), "default")
-		rig.WantEqual(t, len(must.Get(os.ReadDir(filepath.Dir(s.path)))), 1+maxIdleKubeconfigs)
+		if files := must.Get(os.ReadDir(filepath.Dir(s.path))); len(files) > 1+maxIdleKubeconfigs {
+			t.Errorf("the pool keeps %d files", len(files))
+		}
 	})
 }
 
