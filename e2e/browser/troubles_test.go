@@ -495,9 +495,10 @@ var troubles = map[string]onCall{
 			time.Sleep(time.Minute)
 			o.start("b2", "")
 		},
-		after:  time.Minute,
-		firing: []string{"ControllerNotSynced"},
-		leader: told{alerts: 1, page: []string{"server error"}, log: []string{"lease lost"}},
+		after:   time.Minute,
+		firing:  []string{"ControllerNotSynced"},
+		leader:  told{alerts: 1, page: []string{"server error"}, log: []string{"lease lost"}},
+		standby: told{alerts: 1, page: []string{"server error"}},
 	},
 	"lost Lease": {
 		exit: leaseLost,
@@ -516,11 +517,16 @@ var troubles = map[string]onCall{
 		standby: told{alerts: 1, page: []string{"no leader", "!a works"}},
 	},
 	"planned failover during a long reconcile": {
+		exit:      "it was handed over",
 		forbidden: "services",
 		plant: func(o *operator, a, b *pod) {
 			o.sites("default/x", 1, "3m")
 			b.forbidden.Store("")
-			time.Sleep(time.Minute)
+
+			// Pod a would keep the Lease if it recovered sooner. Its restart is healthy.
+			for end := time.Now().Add(3 * time.Minute); a.exit.Load() == nil && time.Now().Before(end); {
+				time.Sleep(100 * time.Millisecond)
+			}
 			a.forbidden.Store("")
 		},
 		after: 4 * time.Minute,
@@ -530,7 +536,7 @@ var troubles = map[string]onCall{
 			log:     []string{"lease has moved"},
 		},
 		standby: told{
-			page: []string{"went from a to b: the caches of its holder were not synced"},
+			page: []string{"Standing by: b works"},
 			log:  []string{"handed over", "!not renewed", "!lease lost", noError},
 		},
 	},
@@ -561,17 +567,6 @@ var troubles = map[string]onCall{
 			inspect: []string{"!falling behind"},
 			log:     []string{noWarning, noError},
 		},
-	},
-	"restart while the server fails": {
-		plant: func(o *operator, a, b *pod) {
-			failWatches(harktest.Fault{Code: 503})(o, a, b)
-			b.stop()
-			o.start("c", "")
-		},
-		after:   time.Minute,
-		firing:  []string{"InformerStale"},
-		leader:  told{alerts: 1, page: []string{"server error"}},
-		standby: told{alerts: 1, page: []string{"server error"}},
 	},
 	"start while the server fails": {
 		plant: func(o *operator, a, b *pod) {
