@@ -3,8 +3,10 @@
 package runner
 
 import (
+	"flag"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -20,6 +22,16 @@ import (
 )
 
 func TestShareConnection_writesNewCredentialsAsSoonAsThereIsRoom(t *testing.T) {
+	// The limit below would also hit the log of opened files that "go test" has this
+	// process write for its cache. A child process has no such log.
+	if flag.Lookup("test.testlogfile").Value.String() != "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		if output, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, output)
+		}
+		return
+	}
+
 	synctest.Test(t, func(t *testing.T) {
 		ca, _ := authorities()
 		s := share(t, Flags{}, "one")
