@@ -160,11 +160,6 @@ func (d description) does(actions ...action) bool {
 	return slices.ContainsFunc(d.steps, func(s step) bool { return slices.Contains(actions, s.action) })
 }
 
-// uses reports whether a step writes with a verb.
-func (d description) uses(v verb) bool {
-	return slices.ContainsFunc(d.steps, func(s step) bool { return s.verb == v })
-}
-
 // meets reports whether one of the happenings occurs.
 func (d description) meets(what ...happening) bool {
 	return slices.ContainsFunc(d.events, func(e event) bool { return slices.Contains(what, e.what) })
