@@ -42,14 +42,13 @@ client-go: ## the library's short tests and the tool's build with a newer client
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
-lint: ## gofmt, prettier, go mod tidy, and the linters of code, workflows and release
+lint: ## gofmt, prettier, go mod tidy, and the linters of code and workflows
 	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 	"$$(.ci/tool prettier)" --check internal/dash/page/*.js
 	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
 	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
 	cd e2e/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
 	"$$(.ci/tool actionlint)"
-	"$$(.ci/tool goreleaser)" check
 
 # The concurrent parts of the library and the tool. That leaves out the test server, the suites, lessons and examples,
 # and the tool's whole commands.
@@ -173,5 +172,6 @@ images: ## the images of the docs; needs kubectl, Chromium and a font for Chines
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
-snapshot: ## a trial release in dist
+snapshot: ## check the configuration of a release, and make a trial one in dist
+	"$$(.ci/tool goreleaser)" check
 	"$$(.ci/tool goreleaser)" release --clean --timeout 90m --snapshot
