@@ -75,7 +75,8 @@ func TestFinalizer_staysUntilARealCleanupHasFinished(t *testing.T) {
 	c.do(c.Delete(t.Context(), c.node()))
 	c.once(finalizerFlag+"--dry-run", "ok", cmdutil.ExitDone, 1)
 	c.once(finalizerFlag, later, cmdutil.ExitError, 1).says("the cleanup is unfinished")
-	c.once(finalizerFlag+"-l other", "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
+	c.once(finalizerFlag+"-l other", "ok", cmdutil.ExitDone, 1)
+	c.once(finalizerFlag, "ok", cmdutil.ExitDone, 0).prints("a DELETED | ok")
 }
 
 func TestFinalizer_wakesObjectsOfTheState(t *testing.T) {
@@ -220,9 +221,13 @@ func TestFinalizer_ignoresFilters(t *testing.T) {
 			if strings.Contains(flags, "unselect") {
 				hark.prints("a UNSELECTED | ok")
 			}
+			hark.says("no longer matches the selectors, and keeps the finalizer")
 			await(1)
 
 			c.do(c.Delete(t.Context(), c.node()))
+			n = c.node()
+			n.Labels["x"] = "y"
+			c.do(c.Update(t.Context(), n))
 			await(0)
 			hark.prints("a DELETED | ok")
 			hark.interrupt()
