@@ -27,7 +27,7 @@ func init() {
 	roles["misdirected"] = func() { // answers on stdout, and without an id
 		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 			fmt.Println("{}")
-			writeResult("{}")
+			writeResult("{}\n")
 		}
 	}
 
