@@ -56,7 +56,7 @@ type Options struct {
 	// does. This costs more than the write itself. By default they are recorded
 	// only for objects changed by server-side apply.
 	TrackManagedFields bool
-	// Version is the server's version. Default "v1.37.2".
+	// Version is the server's version. Default "v1.37.3".
 	Version string
 
 	// RequestLimit is the number of requests that are kept for Requests. Default
@@ -71,7 +71,7 @@ type Options struct {
 const (
 	defaultBookmarkInterval = time.Minute
 	defaultWatchTimeout     = 30 * time.Minute
-	defaultVersion          = "v1.37.2"
+	defaultVersion          = "v1.37.3"
 	defaultRequestLimit     = 10_000
 )
 

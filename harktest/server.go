@@ -180,7 +180,7 @@ func waitInBubble() {
 	synctest.Wait()
 }
 
-// versionInfo returns the content of /version for a version such as "v1.37.2".
+// versionInfo returns the content of /version for a version such as "v1.37.3".
 func versionInfo(gitVersion string) version.Info {
 	major, minor, _ := strings.Cut(strings.TrimPrefix(gitVersion, "v"), ".")
 	minor, _, _ = strings.Cut(minor, ".")

@@ -29,7 +29,7 @@ func TestServer_answersOverEveryProtocol(t *testing.T) {
 			server := harktest.StartWith(t, o)
 			client := clientset(t, server, "application/json")
 			info, err := client.Discovery().ServerVersion()
-			if err != nil || info.GitVersion != "v1.37.2" || info.Minor != "37" {
+			if err != nil || info.GitVersion != "v1.37.3" || info.Minor != "37" {
 				t.Fatalf("ServerVersion = %+v, %v", info, err)
 			}
 		})

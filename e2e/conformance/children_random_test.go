@@ -230,7 +230,10 @@ func (l *life) addAsOther() {
 	// That applier must not come to own the label by which the operator selects.
 	config := l.manifest(l.render("{}", l.ofOther))
 	unstructured.RemoveNestedField(config.Object, "metadata", "labels", childLabel)
-	rig.Must(l.t, l.admin.Apply(l.t.Context(), client.ApplyConfigurationFromUnstructured(config), client.FieldOwner("other")))
+
+	// It forces, because the creator of an inherited child may own an empty map as a whole.
+	other := []client.ApplyOption{client.FieldOwner("other"), client.ForceOwnership}
+	rig.Must(l.t, l.admin.Apply(l.t.Context(), client.ApplyConfigurationFromUnstructured(config), other...))
 	l.note("another applier sets %s = %s", s.path, l.ofOther[s])
 
 	l.shared[s] = true

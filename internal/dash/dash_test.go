@@ -228,8 +228,8 @@ func TestDashboard_showsEachKeyInItsState(t *testing.T) {
 			i.Objects != 5 || i.Handlers[0].Controller != "settings" {
 			t.Errorf("informer %+v; want it to watch 5 configmaps", i)
 		}
-		if state.Server != "v1.37.2" {
-			t.Errorf("server %q; want v1.37.2", state.Server)
+		if state.Server != "v1.37.3" {
+			t.Errorf("server %q; want v1.37.3", state.Server)
 		}
 		if len(state.Attention) != 2 ||
 			state.Attention[0].Code != "parked" || state.Attention[1].Code != "retrying" ||

@@ -60,7 +60,7 @@ func (s *Story) newNode(name string, index int) *corev1.Node {
 				{Type: corev1.NodeHostName, Address: name},
 			},
 			NodeInfo: corev1.NodeSystemInfo{
-				KubeletVersion:          "v1.37.2", // does not follow the version of the server
+				KubeletVersion:          "v1.37.3", // does not follow the version of the server
 				OperatingSystem:         "linux",
 				Architecture:            "amd64",
 				OSImage:                 "harktest",

@@ -376,7 +376,7 @@ func TestDash_showsWhoChangedAnObjectOfARun(t *testing.T) {
 		regexp.MustCompile(`succeeded .* ConfigMap settings modified \(\S+\) data.n\n`),
 		address, "settings")
 
-	waitInspect(t, regexp.MustCompile(`  up \S+  API server v1\.37\.2  `), address)
+	waitInspect(t, regexp.MustCompile(`  up \S+  API server v1\.37\.3  `), address)
 	waitInspect(t, regexp.MustCompile(`CACHED\ndefault +0 .* 1 KiB\n\nWRITER +CHANGES\n[^(\s]+ +2\n`), address)
 
 	c.do(c.Delete(t.Context(), m))
