@@ -101,6 +101,7 @@ func withUnownedData(meta metav1.ObjectMeta, version int) apiObject {
 }
 
 func TestChanged_allocatesASmallMultipleOfTheObjects(t *testing.T) {
+	heaptest.SkipIfRace(t)
 	for name, version := range map[string]func(int) apiObject{
 		"wide fields":     withWideFields,
 		"searched fields": withSearchedFields,

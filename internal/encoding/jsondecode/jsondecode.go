@@ -13,6 +13,7 @@ import (
 	jsonv2 "encoding/json/v2"
 	"reflect"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/internal/encoding/wire"
@@ -26,8 +27,9 @@ var repeatedNames = jsonv2.JoinOptions(
 
 // Object is Unmarshal for a stored object in JSON.
 func Object(object *wire.Object, into any) (err error) {
-	if _, isTree := into.(*map[string]any); isTree {
-		// No foreign code gets these bytes, so they need no copy.
+	switch into.(type) {
+	case *map[string]any, *metav1.PartialObjectMetadata:
+		// No code of the user gets these bytes, so they need no copy.
 		object.WithBytes(func(raw []byte) { err = Unmarshal(raw, into) })
 		return err
 	}
