@@ -92,7 +92,8 @@ func (s *Status) isStoredIn(cached *wire.Object) bool {
 	_, decodesItself := s.object.(json.Unmarshaler)
 	if cached.Encoding() == wire.JSON && (!decodesItself || s.goType == unstructuredType) {
 		var err error
-		if cached, err = cached.Masked(statusMask); err != nil {
+		cached, err = cached.Masked(statusMask)
+		if err != nil {
 			return false
 		}
 	}
@@ -180,7 +181,8 @@ func (s *Status) addUnknownFields(ctx context.Context, at endpoint, body map[str
 	// A newer state needs no care, because the request then fails.
 	if stored == nil || stored.Version().Older(wire.ParseVersion(s.object.GetResourceVersion())) {
 		var err error
-		if stored, err = at.fetch(ctx, wholeObject); err != nil || stored == nil {
+		stored, err = at.fetch(ctx, wholeObject)
+		if err != nil || stored == nil {
 			return err
 		}
 	}

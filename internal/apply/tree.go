@@ -102,7 +102,8 @@ func structTree(v reflect.Value, plans []fieldPlan, depth int) (any, error) {
 			continue
 		}
 		var err error
-		if fields[plan.name], err = treeOf(field, depth+1); err != nil {
+		fields[plan.name], err = treeOf(field, depth+1)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -136,7 +137,8 @@ func listTree(v reflect.Value, depth int) (any, error) {
 	items := make([]any, v.Len())
 	for i := range items {
 		var err error
-		if items[i], err = treeOf(v.Index(i), depth+1); err != nil {
+		items[i], err = treeOf(v.Index(i), depth+1)
+		if err != nil {
 			return nil, err
 		}
 	}

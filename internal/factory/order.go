@@ -89,7 +89,8 @@ func waitDeadline(w *writes.Write, budget *atomic.Int64) time.Time {
 // differences returns what readers of the informer could tell apart in two objects.
 func (s subscriber) differences(cached, response *wire.Object) (before, after map[string]any, err error) {
 	if s.id.options.IdentityOnly {
-		if response, err = listwatch.IdentityOf(response); err != nil {
+		response, err = listwatch.IdentityOf(response)
+		if err != nil {
 			return nil, nil, err
 		}
 	}

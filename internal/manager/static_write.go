@@ -342,8 +342,10 @@ func (k *servedKind) list() ([]*wire.Object, error) {
 	objects := make([]*wire.Object, len(versions))
 	encoded := make(map[*serverobject.Version]*wire.Object, len(versions))
 	for i, v := range versions {
-		if objects[i] = k.encoded[v]; objects[i] == nil {
-			if objects[i], err = codec.Encode(v.ConvertTo(k.kind).Object()); err != nil {
+		objects[i] = k.encoded[v]
+		if objects[i] == nil {
+			objects[i], err = codec.Encode(v.ConvertTo(k.kind).Object())
+			if err != nil {
 				return nil, err
 			}
 		}
