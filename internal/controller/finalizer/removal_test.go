@@ -81,6 +81,9 @@ func TestRemoval_letsANewObjectOfTheNameRunAtOnce(t *testing.T) {
 		f.setFinalizers()
 		rig.Must(t, f.Create(t.Context(), selectedMap()))
 		rig.Settle(time.Second)
+
+		// The reconcile for the deletion may find the new object before its event comes.
+		f.calls.DropRepeats()
 		f.calls.Want(t, "reconcile true")
 		f.want("", rig.Finalizer)
 	})
