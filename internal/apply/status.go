@@ -165,9 +165,25 @@ func (c *Client) UpdateStatus(ctx context.Context, s *Status, manager string, ca
 	request := at.locate(c.rest.Put()).SubResource("status").SetHeader("Content-Type", wire.ContentTypeJSON)
 	updated, err := send(ctx, request.Param("fieldManager", manager).Body(body))
 	if apierrors.IsNotFound(err) {
-		return nil, fmt.Errorf("the object is deleted, or its CRD lacks subresources.status: %w", err)
+		return nil, s.explainNotFound(ctx, at, err)
 	}
 	return updated, err
+}
+
+// ErrDeleted marks the failure to write the status of an object that no longer exists.
+var ErrDeleted = errors.New("the object has been deleted")
+
+// explainNotFound adds the cause to a refusal, because the server gives the same answer
+// for a missing object and for a missing subresource.
+func (s *Status) explainNotFound(ctx context.Context, at endpoint, refusal error) error {
+	switch current, err := at.fetch(ctx, metadataOnly); {
+	case err != nil:
+		return fmt.Errorf("the object is deleted, or its CRD lacks subresources.status: %w", refusal)
+	case current == nil || current.UID() != string(s.object.GetUID()):
+		return fmt.Errorf("%w: %w", ErrDeleted, refusal)
+	default:
+		return fmt.Errorf("its kind has no status subresource; add subresources.status to the CRD: %w", refusal)
+	}
 }
 
 // addUnknownFields gives the body of a request the stored values of all top-level fields

@@ -120,6 +120,53 @@ func TestUpdateStatus_leavesANewerObjectOfTheSameNameAlone(t *testing.T) {
 	}
 }
 
+// runStatusWriter runs a controller whose Reconcile calls before, and then writes the status.
+// It returns the log.
+func runStatusWriter(t *testing.T, w rig.Rig, before func()) *rig.Starts {
+	reconcile := func(ctx context.Context, c *hark.Cache, _ hark.Key, g *gadget) (hark.Result, error) {
+		if g == nil {
+			return hark.Result{}, nil
+		}
+		before()
+		g.Status.Ready = true
+		err := hark.UpdateStatus(ctx, c, g)
+		if !apierrors.IsNotFound(err) {
+			t.Errorf("UpdateStatus has returned %v; want NotFound", err)
+		}
+		return hark.Result{}, err
+	}
+
+	log := new(rig.Starts)
+	rig.Must(t, w.Create(t.Context(), newGadget()))
+	rig.Start(t, hark.New(rig.LoggingManager(w, log.Logger()), hark.Options[gadget]{GVK: gadgetKind, Reconcile: reconcile}))
+	rig.Settle(time.Minute)
+	return log
+}
+
+func TestUpdateStatus_logsNoErrorForAnObjectThatHasJustBeenDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.Must(t, rig.ErrorOf(w.Load(strings.NewReader(applytest.Definition))))
+		log := runStatusWriter(t, w, func() { _ = w.Delete(t.Context(), newGadget()) })
+
+		if len(log.Logged("ERROR")) > 0 || len(log.Logged("overtaken by a deletion")) == 0 {
+			t.Errorf("the log is %q; want only a note of the deletion", log.String())
+		}
+	})
+}
+
+func TestUpdateStatus_namesAMissingSubresource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: gadgetKind, NoStatus: true}))
+		log := runStatusWriter(t, w, func() {})
+
+		if failures := log.Logged("ERROR"); len(failures) == 0 || !strings.Contains(failures[0], "add subresources.status") {
+			t.Errorf("the log is %q; want an error that names the subresource", log.String())
+		}
+	})
+}
+
 func TestUpdateStatus_refusesAnObjectWithoutPreconditions(t *testing.T) {
 	testGadget(t, func(t *testing.T, w rig.Rig, c *hark.Cache, g *gadget) {
 		g.ResourceVersion = ""

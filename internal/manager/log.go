@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"github.com/gocampus/hark/internal/apply"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/support/logs"
@@ -78,6 +79,13 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 	if errors.Is(ended.Err, election.ErrHandedOver) {
 		log.Info("reconcile interrupted by a planned failover; the next leader repeats it",
 			details...)
+		return
+	}
+
+	// The garbage collector's deletion of a child can reach the cache before that of its
+	// owner, so correct programs meet this whenever a user deletes an object.
+	if errors.Is(ended.Err, apply.ErrDeleted) {
+		log.Info("reconcile overtaken by a deletion", details...)
 		return
 	}
 	log.Error("reconcile failed", details...)
