@@ -1,6 +1,7 @@
 package writes
 
 import (
+	"context"
 	"net/http"
 
 	"k8s.io/client-go/rest"
@@ -46,4 +47,29 @@ func (h *Hub) answerProbe(next http.RoundTripper) {
 			next.hub = h
 		}
 	}
+}
+
+// coverKey is the context key of CoverEarlierWrites.
+type coverKey struct{}
+
+// CoverEarlierWrites returns the context for a drop-in's list at the version 0, which the
+// server may answer from an outdated cache. A hub ForDropIns turns that list into a
+// consistent read, so that it has the writes from before the informer has subscribed. The
+// informer cannot do that itself, because only a request reveals its client's hub.
+func CoverEarlierWrites(ctx context.Context) context.Context {
+	return context.WithValue(ctx, coverKey{}, true)
+}
+
+// coverEarlierWrites returns the request that is to be sent in place of a read.
+func (h *Hub) coverEarlierWrites(sent *http.Request) *http.Request {
+	if h.Audience != ForDropIns || sent.Context().Value(coverKey{}) == nil {
+		return sent
+	}
+
+	query := sent.URL.Query()
+	query.Del("resourceVersion")
+	query.Del("resourceVersionMatch")
+	consistent := sent.Clone(sent.Context())
+	consistent.URL.RawQuery = query.Encode()
+	return consistent
 }
