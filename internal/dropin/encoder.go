@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	goruntime "runtime"
 	"strings"
 	"sync/atomic"
 
@@ -73,7 +74,7 @@ func (e *encoder) valueOf(object *wire.Object) any {
 	}
 
 	var decoded metav1.Object
-	object.WithBytes(func(raw []byte) { decoded, _ = e.decodeWire(raw, new(chunk.Strings)) })
+	object.WithBytesToDecode(func(raw []byte, strings chunk.Strings) { decoded, _ = e.decodeWire(raw, &strings) })
 
 	// A handler puts these strings into its queue. The store keeps its own anyway, whereas
 	// each decoded one would hold a whole chunk there.
@@ -82,16 +83,6 @@ func (e *encoder) valueOf(object *wire.Object) any {
 		decoded.SetNamespace(k.Namespace)
 	}
 	return decoded
-}
-
-// valueSharingText is like valueOf, but the long strings of the result point into
-// expanded, which holds the bytes of object and must never change.
-func (e *encoder) valueSharingText(object *wire.Object, expanded []byte) any {
-	if object.Encoding() == wire.Flat {
-		return e.codec.DecodeText(expanded)
-	}
-	value, _ := e.decodeWire(expanded, new(chunk.Sharing(expanded)))
-	return value
 }
 
 // isSameState reports whether two stored objects are one version with equal values. Such
@@ -260,6 +251,12 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 		return object
 	}
 
+	// Only a value that is decoded from the stored object shares its text with it. But
+	// an unknown transform may have kept the pointer, and expect to meet it again.
+	if object.SharesText() && i.transformEffect != mayChangeAnything {
+		value = i.Share(object)
+	}
+
 	// Index functions and handlers are about to ask for the decoded value, so
 	// hand it to i.values now and spare them the decoding. Share cannot fail,
 	// because this function does not. If the previous version was read so often
@@ -268,6 +265,7 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 	if stored != nil {
 		i.values.PassOn(stored, object)
 	}
+	goruntime.KeepAlive(value)
 	return object
 }
 

@@ -1,13 +1,17 @@
 package dropin_test
 
 import (
+	"bytes"
+	"crypto/rand"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 	"unsafe"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/heaptest"
@@ -73,6 +77,40 @@ func TestInformer_givesADecodedObjectTheStoredName(t *testing.T) {
 		stored := harkInformer(w).Get(watch.Key{Namespace: "default", Name: "name"})
 		if unsafe.StringData(decoded.Name) != unsafe.StringData(stored.Key().Name) {
 			t.Error("the name is a copy")
+		}
+	})
+}
+
+// A list would otherwise hold the text a second time, beside its stored form.
+func TestLister_sharesTheTextOfListedObjectsWithTheStore(t *testing.T) {
+	contract.RunInBubble(t, "Hark", func(t *testing.T) {
+		w := newProtobufWorld(t, contract.Wrapped[0])
+		putText := func(name string) {
+			object := contract.Object(name + "=1")
+			object.Data = map[string]string{}
+			for range 200 {
+				object.Data["text"] += rand.Text()
+			}
+			w.PutObject(object)
+		}
+		for n := range 300 {
+			putText(fmt.Sprint("map-", n))
+		}
+		w.Start()
+
+		for range 2 {
+			must.Get(w.Lister.List(labels.Everything()))
+		}
+		putText("map-0")
+		rig.Settle(time.Second)
+
+		for _, m := range must.Get(w.Lister.List(labels.Everything())) {
+			text := m.Data["text"]
+			harkInformer(w).Get(watch.Key{Namespace: m.Namespace, Name: m.Name}).WithBytes(func(stored []byte) {
+				if &stored[bytes.Index(stored, []byte(text))] != unsafe.StringData(text) {
+					t.Fatalf("the text of %s is in memory twice", m.Name)
+				}
+			})
 		}
 	})
 }

@@ -3,8 +3,8 @@ package dropin
 import (
 	"context"
 	"math/rand/v2"
+	goruntime "runtime"
 	"slices"
-	"unsafe"
 
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -165,22 +165,6 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 		return copyable.DeepCopyObject()
 	}
 
-	// Without Hark, deep copies share their strings with the cache, so these
-	// copies share theirs too: their strings point into one expanded form of the
-	// object, which i.texts holds. Otherwise eight workers that list large
-	// ConfigMaps would need eight times the memory.
-	if object.IsText() {
-		firstByte, _ := i.texts.Read(object, listLength, expand)
-		return i.encoder.valueSharingText(object, unsafe.Slice(firstByte.(*byte), object.Size()))
-	}
+	defer goruntime.KeepAlive(i.texts.Read(object, listLength))
 	return i.encoder.valueOf(object)
-}
-
-// expand is the decoded.DecodeFunc of SharedIndexInformer.texts. It returns the
-// uncompressed bytes of an object, as a pointer to the first byte. texts refers
-// to its values by weak pointers. A weak pointer to the bytes themselves,
-// unlike one to a slice header, stays valid for as long as any string points
-// into them.
-func expand(object *wire.Object) (any, error) {
-	return &object.AppendBytes(nil)[0], nil
 }

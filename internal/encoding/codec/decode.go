@@ -22,7 +22,7 @@ import (
 
 // As decodes an object into a new T, such as corev1.Pod. The object must be of
 // T's kind, which As cannot check. The caller may modify the result, which
-// shares no memory with the object. As fails if the object is nil or cannot be
+// shares only strings with the object. As fails if the object is nil or cannot be
 // decoded into T. In the latter case, the error names the object.
 //
 // For an object in JSON, T may be any struct with JSON tags. For an object in

@@ -101,7 +101,7 @@ func (v *Values) PassOn(old, next *wire.Object) {
 	}
 
 	s := v.lockOrAddSlot(next)
-	s.kept = v.valueIn(s)
+	s.keep(v.valueIn(s))
 	s.heat = inherited
 	v.unlockAndRegister(s)
 }
@@ -116,7 +116,7 @@ func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot bool) {
 	defer s.mu.Unlock()
 
 	h, wasHot = s.heat, s.kept != nil
-	s.kept = nil
+	s.letGo()
 	s.heat = heat{}
 	return h, wasHot
 }
@@ -210,7 +210,7 @@ func (s *slot) coolDown(now time.Time) (isHot, isRegistered bool) {
 
 	// With its old counts, the very next read would make the object hot again.
 	s.heat = heat{}
-	s.kept = nil
+	s.letGo()
 	s.isRegistered = false
 	return false, false
 }

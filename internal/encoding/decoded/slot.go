@@ -29,6 +29,9 @@ type slotState struct {
 	kept any
 	heat heat
 
+	// hasPinned is set if the strings of kept serve as the object's stored form.
+	hasPinned bool
+
 	// isRegistered is set while the owner's next sweep will visit the slot. That is
 	// the case whenever it keeps its value or has heat.
 	isRegistered bool
@@ -44,6 +47,21 @@ type slotState struct {
 	// borrowers is the number of running calls of Borrow. Take must not give the
 	// value away while there are any.
 	borrowers int16
+}
+
+// keep holds the value of a locked slot, whose object has become hot.
+func (s *slot) keep(value any) {
+	s.kept = value
+	s.hasPinned = s.hasPinned || s.object.PinSharedBytes()
+}
+
+// letGo undoes keep, if that was called.
+func (s *slot) letGo() {
+	if s.hasPinned {
+		s.object.UnpinSharedBytes()
+	}
+	s.kept = nil
+	s.hasPinned = false
 }
 
 // lockSlot returns the locked slot of an object, or nil if it has none yet.

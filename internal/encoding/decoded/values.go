@@ -75,7 +75,7 @@ func (s *slot) noteRead(value any, listLength int, wasDecoded bool) {
 	if s.kept != nil {
 		s.heat.noteKeptRead(listLength)
 	} else if s.heat.noteRead(listLength, wasDecoded, time.Now()) {
-		s.kept = value
+		s.keep(value)
 	}
 }
 

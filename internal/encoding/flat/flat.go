@@ -116,7 +116,7 @@ func (c *Codec) Encode(object metav1.Object) *wire.Object {
 
 // EncodeWith is like Encode, but uses the given header instead of the object's
 // own. isText is true if long strings make up more than half of the flat form.
-// Such an object is worth compressing, and worth reading with DecodeText.
+// Such an object is worth marking by wire.Object.MarkText.
 func (c *Codec) EncodeWith(
 	header metav1.ObjectMeta, object metav1.Object,
 ) (encoded *wire.Object, isText bool) {
@@ -181,20 +181,12 @@ func Value(object *wire.Object) any {
 
 // Decode returns a new object for a result of this Codec's Encode, which may
 // have been compacted. The object shares no memory with others, except for
-// interned strings.
-func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
-	buffer := buffers.Get().(*[]byte)
-	defer release(buffer)
-	*buffer = encoded.AppendBytes((*buffer)[:0])
-	return c.decode(&reader{data: valueFieldOf(*buffer)})
-}
-
-// DecodeText is like Decode, but does not copy long strings. expanded is the
-// result of AppendBytes on the encoded object. The long strings of the result
-// point into expanded, so it must not change afterwards. Objects that are
-// decoded from the same bytes thus share their text, as deep copies do.
-func (c *Codec) DecodeText(expanded []byte) metav1.Object {
-	return c.decode(&reader{data: valueFieldOf(expanded), strings: chunk.Sharing(expanded)})
+// interned strings and the long strings of a text object.
+func (c *Codec) Decode(encoded *wire.Object) (object metav1.Object) {
+	encoded.WithBytesToDecode(func(raw []byte, strings chunk.Strings) {
+		object = c.decode(&reader{data: valueFieldOf(raw), strings: strings})
+	})
+	return object
 }
 
 // valueFieldOf returns the flat form in a result of newMessage. It does not

@@ -209,12 +209,14 @@ func TestDecode_leavesNoSpareCapacity(t *testing.T) {
 }
 
 // A shared string holds the whole object in memory.
-func TestDecodeText_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
+func TestDecode_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
 	object := hold([]string{strings.Repeat("a", 200), strings.Repeat("b", 1000), strings.Repeat("c", 500_000)})
 	codec := flat.NewCodec(reflect.TypeOf(object))
-	expanded := codec.Encode(object).AppendBytes(nil)
-	first := codec.DecodeText(expanded).(*holder[[]string]).Value
-	second := codec.DecodeText(expanded).(*holder[[]string]).Value
+	encoded := codec.Encode(object)
+	encoded.MarkText()
+	stored := new(wire.Compactor).Compact(encoded, nil)
+	first := codec.Decode(stored).(*holder[[]string]).Value
+	second := codec.Decode(stored).(*holder[[]string]).Value
 
 	for at, want := range []bool{false, false, true} {
 		if isShared := unsafe.StringData(first[at]) == unsafe.StringData(second[at]); isShared != want {

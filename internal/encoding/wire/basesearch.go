@@ -193,13 +193,7 @@ func (s *baseSearch) commit() {
 	if o.patched {
 		data = s.best
 	}
-	if o.text {
-		s.patch, o.compressed = compress(s.patch, data)
-	}
-	if o.compressed {
-		data = s.patch
-	}
-	o.setData(data)
+	o.setStorage(s.pack(o, data))
 }
 
 // mayReferTo reports whether the object may share memory with base. If either

@@ -44,7 +44,7 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 		s.encode(nil)
 		s.accept(nil)
 	}
-	o.setData(s.best)
+	o.setStorage(s.pack(o, s.best))
 
 	// Later siblings find their base through the object that byLabels holds.
 	// The first object with these labels has no base, so the first sibling that
@@ -107,12 +107,11 @@ func (o *Object) withoutValues() *Object {
 		nameAt:       o.nameAt,
 		uidAt:        o.uidAt,
 		version:      o.version,
-		blocks:       o.blocks,
+		long:         o.long,
 		data:         o.data,
 		labels:       o.labels,
 		base:         o.base,
 		patched:      o.patched,
-		compressed:   o.compressed,
 		mayBeBase:    o.mayBeBase,
 		usedByOthers: o.usedByOthers,
 		encoding:     o.encoding,

@@ -172,7 +172,7 @@ type Cutter struct{ reader reader }
 // Cut is like Object.WithoutManagedFields, but its result may be borrowed: it is valid
 // only until the next call, and only as long as o is.
 func (c *Cutter) Cut(o *Object) *Object {
-	if o.encoding != Protobuf || !o.isWhole() || o.blocks != nil {
+	if o.encoding != Protobuf || o.patched || o.long != nil {
 		return o.WithoutManagedFields()
 	}
 	return c.cut(unsafeBytes(o.data), o)

@@ -22,6 +22,28 @@ import (
 // quarter.
 const blockSize = 2 << 10
 
+// storage is the stored form of an object's bytes. It is immutable.
+type storage struct {
+	// The stored bytes are the blocks followed by data.
+	blocks []*[blockSize]byte
+	data   string
+
+	patched    bool // they are a patch
+	compressed bool // they are compressed
+}
+
+// isWhole reports whether blocks and data hold the object's bytes as they are.
+func (s *storage) isWhole() bool { return !s.patched && !s.compressed }
+
+// storage returns the present stored form. That of a text object can change at any time
+// (see text.go), so a read must ask only once.
+func (o *Object) storage() storage {
+	if o.long != nil {
+		return *o.long.stored.Load()
+	}
+	return storage{data: o.data, patched: o.patched}
+}
+
 // Size returns the length of the object's bytes, as AppendBytes returns them. A
 // compacted object usually takes less memory: see StoredSize.
 func (o *Object) Size() int { return int(o.size) }
@@ -29,29 +51,26 @@ func (o *Object) Size() int { return int(o.size) }
 // StoredSize returns the length of the object's bytes or patch in memory. It
 // does not count the bases.
 func (o *Object) StoredSize() int {
-	if o.blocks == nil {
-		return len(o.data)
-	}
-	return len(*o.blocks)*blockSize + len(o.data)
+	stored := o.storage()
+	return stored.size()
 }
+
+func (s *storage) size() int { return len(s.blocks)*blockSize + len(s.data) }
 
 // AppendBytes appends a copy of the object's bytes to dst.
 func (o *Object) AppendBytes(dst []byte) []byte {
-	if !o.patched {
-		return o.appendData(dst)
+	if stored := o.storage(); !stored.patched {
+		return stored.appendData(dst)
 	}
 	o.WithBytes(func(raw []byte) { dst = append(dst, raw...) })
 	return dst
 }
 
-// isWhole reports whether blocks and data hold the object's bytes as they are.
-func (o *Object) isWhole() bool { return !o.patched && !o.compressed }
-
 // WithBytes calls read with the object's bytes. read must neither change nor
 // keep them.
 func (o *Object) WithBytes(read func(raw []byte)) {
-	if o.isWhole() && o.blocks == nil {
-		read(unsafeBytes(o.data))
+	if stored := o.storage(); stored.isWhole() && stored.blocks == nil {
+		read(unsafeBytes(stored.data))
 		return
 	}
 
@@ -67,9 +86,10 @@ func (o *Object) WithBytes(read func(raw []byte)) {
 // only if the end of the metadata is known, which means that o.metadataEnd is
 // not 0.
 func (o *Object) withMetadata(read func(raw []byte)) {
-	isInFirstBlock := o.blocks != nil && 0 < o.metadataEnd && o.metadataEnd <= blockSize
-	if o.isWhole() && isInFirstBlock {
-		read((*o.blocks)[0][:])
+	stored := o.storage()
+	isInFirstBlock := stored.blocks != nil && 0 < o.metadataEnd && o.metadataEnd <= blockSize
+	if stored.isWhole() && isInFirstBlock {
+		read(stored.blocks[0][:])
 	} else {
 		o.WithBytes(read)
 	}
@@ -107,16 +127,17 @@ func (s *scratch) release() {
 // labels and identity. baseSearch.encode builds the same window to make the
 // patch.
 func (s *scratch) expand(o *Object) (begin int) {
-	switch {
-	case o == nil:
+	if o == nil {
 		return len(s.window)
-	case o.patched:
+	}
+
+	if stored := o.storage(); stored.patched {
 		baseAt := s.expand(o.base)
-		s.patch = o.appendData(s.patch[:0])
+		s.patch = stored.appendData(s.patch[:0])
 		s.window = o.appendLabelsAndIdentity(s.window)
 		s.window = appendPatched(s.window, baseAt, s.patch, o.Size())
-	default:
-		s.window = o.appendData(s.window)
+	} else {
+		s.window = stored.appendData(s.window)
 	}
 	return len(s.window) - o.Size()
 }
@@ -130,40 +151,59 @@ func (o *Object) appendLabelsAndIdentity(window []byte) []byte {
 	return append(window, o.identity...)
 }
 
-// setData stores a copy of the object's bytes or patch.
-func (o *Object) setData(data []byte) {
+// pack returns the stored form for the bytes of an object, or for its patch if it has one.
+// The result is a copy. pack overwrites s.patch.
+func (s *scratch) pack(o *Object, data []byte) storage {
+	stored := storage{patched: o.patched}
+	if o.text {
+		s.patch, stored.compressed = compress(s.patch, data)
+	}
+	if stored.compressed {
+		data = s.patch
+	}
+
 	if len(data) > blockSize {
-		blocks := make([]*[blockSize]byte, len(data)/blockSize)
-		for i := range blocks {
-			blocks[i] = (*[blockSize]byte)(bytes.Clone(data[:blockSize]))
+		stored.blocks = make([]*[blockSize]byte, len(data)/blockSize)
+		for i := range stored.blocks {
+			stored.blocks[i] = (*[blockSize]byte)(bytes.Clone(data[:blockSize]))
 			data = data[blockSize:]
 		}
-		o.blocks = &blocks
 	}
-	o.data = string(data)
+	stored.data = string(data)
+	return stored
+}
+
+// setStorage gives an object its stored form, before the object is shared.
+func (o *Object) setStorage(stored storage) {
+	if stored.blocks == nil && !stored.compressed && !o.mayShareText() {
+		o.data = stored.data
+		return
+	}
+
+	o.data = ""
+	o.long = new(longData)
+	o.long.stored.Store(new(stored))
 }
 
 // appendData appends the object's bytes or patch, uncompressed.
-func (o *Object) appendData(dst []byte) []byte {
-	if !o.compressed {
-		return o.appendStored(dst)
+func (s *storage) appendData(dst []byte) []byte {
+	if !s.compressed {
+		return s.appendStored(dst)
 	}
 
-	s := scratchPool.Get().(*scratch)
-	defer s.release()
-	s.window = o.appendStored(s.window[:0])
-	return appendDecompressed(dst, s.window)
+	work := scratchPool.Get().(*scratch)
+	defer work.release()
+	work.window = s.appendStored(work.window[:0])
+	return appendDecompressed(dst, work.window)
 }
 
 // appendStored appends the blocks and the data.
-func (o *Object) appendStored(dst []byte) []byte {
-	if o.blocks != nil {
-		dst = slices.Grow(dst, o.StoredSize())
-		for _, block := range *o.blocks {
-			dst = append(dst, block[:]...)
-		}
+func (s *storage) appendStored(dst []byte) []byte {
+	dst = slices.Grow(dst, s.size())
+	for _, block := range s.blocks {
+		dst = append(dst, block[:]...)
 	}
-	return append(dst, o.data...)
+	return append(dst, s.data...)
 }
 
 // unsafeString returns b as a string without a copy. b must not change while

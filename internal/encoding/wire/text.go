@@ -1,0 +1,108 @@
+package wire
+
+import (
+	"sync"
+	"sync/atomic"
+	"unsafe"
+	"weak"
+
+	"github.com/gocampus/hark/internal/encoding/chunk"
+)
+
+// Text hardly shrinks when it is stored, and is nearly all of its decoded value. A store
+// that held both would need more memory than client-go, which holds only the value. So
+// the decoded values of a text object point into one expanded copy of its bytes. While
+// that copy has to stay anyway, it replaces the stored form.
+
+// minSharedText is the size from which a text object shares its bytes.
+const minSharedText = 1 << 10
+
+// longData holds the stored bytes of an object that is long, or is text.
+type longData struct {
+	// stored is never nil. It changes only for a text object, and under mu.
+	stored atomic.Pointer[storage]
+
+	mu sync.Mutex
+	// shared is the first byte of the last result of SharedBytes. A weak pointer to the
+	// bytes themselves, unlike one to a slice, is valid while any string points into them.
+	shared weak.Pointer[byte]
+	// pins counts the calls of PinSharedBytes that have not been undone. While it is
+	// positive, stored holds the shared bytes.
+	pins int
+}
+
+// SharesText reports whether SharedBytes may be called.
+func (o *Object) SharesText() bool { return o.long != nil && o.mayShareText() }
+
+func (o *Object) mayShareText() bool { return o.text && !o.masked && o.Size() >= minSharedText }
+
+// SharedBytes returns the bytes of an object for which SharesText is true. The caller may
+// keep them, but must not change them. All callers get the same memory for as long as
+// any of them holds a part of it.
+func (o *Object) SharedBytes() []byte {
+	o.long.mu.Lock()
+	defer o.long.mu.Unlock()
+
+	first := o.long.shared.Value()
+	if first == nil {
+		first = &o.AppendBytes(make([]byte, 0, o.Size()))[0]
+		o.long.shared = weak.Make(first)
+	}
+	return unsafe.Slice(first, o.Size())
+}
+
+// WithBytesToDecode is like WithBytes for a decoder, which must make all strings of its
+// result with strings. Those of a text object then point into its SharedBytes.
+func (o *Object) WithBytesToDecode(decode func(raw []byte, strings chunk.Strings)) {
+	if o.SharesText() {
+		shared := o.SharedBytes()
+		decode(shared, chunk.Sharing(shared))
+		return
+	}
+	o.WithBytes(func(raw []byte) { decode(raw, chunk.Strings{}) })
+}
+
+// PinSharedBytes lets the result of SharedBytes replace the stored form, because the
+// caller is going to hold it for long. It does nothing and returns false if nobody holds
+// such a result. Otherwise the caller must call UnpinSharedBytes when it lets go.
+func (o *Object) PinSharedBytes() (isPinned bool) {
+	if !o.SharesText() {
+		return false
+	}
+	o.long.mu.Lock()
+	defer o.long.mu.Unlock()
+
+	// A short patch takes too little memory to be worth making again.
+	first := o.long.shared.Value()
+	if first == nil || o.StoredSize() < o.Size()/16 {
+		return false
+	}
+
+	o.long.pins++
+	o.long.stored.Store(&storage{data: unsafe.String(first, o.Size())})
+	return true
+}
+
+// UnpinSharedBytes undoes a successful PinSharedBytes. The last call compacts the bytes
+// again, against the base that they had before.
+func (o *Object) UnpinSharedBytes() {
+	o.long.mu.Lock()
+	defer o.long.mu.Unlock()
+
+	o.long.pins--
+	if o.long.pins > 0 {
+		return
+	}
+
+	work := scratchPool.Get().(*scratch)
+	defer work.release()
+
+	data := unsafeBytes(o.storage().data)
+	if o.patched {
+		search := baseSearch{scratch: work, object: o, raw: data}
+		search.encode(o.base)
+		work.best, work.patch = work.patch, work.best
+		data = work.best
+	}
+	o.long.stored.Store(new(work.pack(o, data)))
+}

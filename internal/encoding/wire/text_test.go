@@ -1,0 +1,94 @@
+package wire
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"sync"
+	"testing"
+
+	"github.com/gocampus/hark/internal/testing/heaptest"
+)
+
+// compactTexts returns objects with text, and their compact forms. Each text has half of
+// its lines in common with the first, so the later ones are patches.
+func compactTexts(t *testing.T, count, lines int) (originals, stored []*Object) {
+	c := new(Compactor)
+	for n := range count {
+		m := configMap(fmt.Sprint("text-", n))
+		m.Data = map[string]string{"text": settings(0, lines) + settings(uint64(n), lines/2)}
+		o := objectOf(t, Protobuf, encoded(t, Protobuf, m))
+		o.MarkText()
+		originals = append(originals, o)
+		stored = append(stored, c.Compact(o, nil))
+	}
+	return originals, stored
+}
+
+func TestPinSharedBytes_replacesTheStoredFormUntilTheLastUnpin(t *testing.T) {
+	for _, lines := range []int{100, 400, 20_000} {
+		originals, stored := compactTexts(t, 3, lines)
+		for n, o := range stored {
+			compactSize := o.StoredSize()
+			shared := o.SharedBytes()
+			for range 2 {
+				if !o.PinSharedBytes() {
+					t.Fatalf("%s with %d of %d bytes is not pinned", o, compactSize, o.Size())
+				}
+			}
+
+			o.UnpinSharedBytes()
+			o.WithBytes(func(raw []byte) {
+				if &raw[0] != &shared[0] {
+					t.Errorf("%s has a second copy of its bytes", o)
+				}
+			})
+
+			// A pinned object may be the base of the others.
+			for other := range stored {
+				expectSame(t, stored[other], originals[other])
+			}
+
+			o.UnpinSharedBytes()
+			expectSame(t, o, originals[n])
+			if o.StoredSize() != compactSize {
+				t.Errorf("%s takes %d bytes; want %d, as before", o, o.StoredSize(), compactSize)
+			}
+		}
+	}
+}
+
+func TestPinSharedBytes_leavesTheStoredFormIfNobodyHoldsTheBytes(t *testing.T) {
+	_, stored := compactTexts(t, 1, 400)
+	stored[0].SharedBytes()
+	heaptest.Collect()
+
+	if stored[0].PinSharedBytes() {
+		t.Error("the object is pinned")
+	}
+}
+
+func TestPinSharedBytes_isSafeBesideReads(t *testing.T) {
+	originals, stored := compactTexts(t, 3, 400)
+
+	var running sync.WaitGroup
+	for range 2 {
+		for n, o := range stored {
+			want := originals[n].AppendBytes(nil)
+			running.Go(func() {
+				for range 100 {
+					shared := o.SharedBytes()
+					isPinned := o.PinSharedBytes()
+					if !bytes.Equal(shared, want) || !bytes.Equal(o.AppendBytes(nil), want) {
+						t.Errorf("%s has changed", o)
+					}
+					if isPinned {
+						o.UnpinSharedBytes()
+					}
+					runtime.Gosched()
+				}
+			})
+		}
+	}
+	running.Wait()
+}
