@@ -54,14 +54,21 @@ const (
 	// is more than etcd accepts by default.
 	maxCompact = 4 << 20
 
-	// Text of at least longText bytes is tried as a patch of another object only if the
-	// distance of their sketches is at most maxTextDistance. That is the case if they
-	// have about two thirds of their content in common.
-	longText        = 8 << 10
-	maxTextDistance = 64
+	// The sizes from which text and a Secret are mostly a payload: see isMostlyPayload.
+	longText   = 8 << 10
+	longSecret = 2 << 10
+
+	// Such an object is tried as a patch of another one only if the distance of their
+	// sketches is at most maxPayloadDistance. That is the case if they have about two
+	// thirds of their content in common.
+	maxPayloadDistance = 64
 )
 
-func (o *Object) isLongText() bool { return o.text && o.Size() >= longText }
+// isMostlyPayload reports whether most of an object is data of its user. Unlike the
+// fields of a pod, that is either nearly the same as another object's, or unrelated.
+func (o *Object) isMostlyPayload() bool {
+	return (o.text && o.Size() >= longText) || (o.secret && o.Size() >= longSecret)
+}
 
 // Compact returns an object that is equal to o and is not borrowed from a
 // reader. It does not modify o. old is the stored version of the same object,
@@ -105,9 +112,9 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 
 	// The previous version and a sibling are the likeliest bases. They are
 	// tried first, because finding any other base takes a sketch, a hash of the
-	// object's content that is costly to compute. For long text a patch costs more
+	// object's content that is costly to compute. For a payload a patch costs more
 	// still, and equal labels say little about the content.
-	hasLikelyBase := search.try(old) || (!o.isLongText() && search.try(c.byLabels.get(labels)))
+	hasLikelyBase := search.try(old) || (!o.isMostlyPayload() && search.try(c.byLabels.get(labels)))
 	if !hasLikelyBase {
 		c.searchBySketch(&search)
 	}
@@ -140,15 +147,16 @@ func (c *Compactor) existingLabels(entries stringEntries, old *Object) *Labels {
 // searchBySketch continues a search with the most similar template and root. If
 // neither is a good base, the object may become a template or a root itself.
 func (c *Compactor) searchBySketch(s *baseSearch) {
-	sketch := newSketch(s.raw)
+	sketch := newSketch(s.raw[:min(len(s.raw), s.object.sketchedSize())])
 	root, rootDistance := c.roots.useNearest(&sketch, s.object)
 	template, templateDistance := c.templates.useNearest(&sketch, s.object)
 
-	// Unrelated texts share only some words, which compression finds as well.
-	if s.object.isLongText() && rootDistance > maxTextDistance {
+	// Unrelated texts share only some words, which compression finds as well, and
+	// unrelated Secrets share only some metadata.
+	if s.object.isMostlyPayload() && rootDistance > maxPayloadDistance {
 		root = nil
 	}
-	if s.object.isLongText() && templateDistance > maxTextDistance {
+	if s.object.isMostlyPayload() && templateDistance > maxPayloadDistance {
 		template = nil
 	}
 
@@ -185,8 +193,8 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 
 		// If no base fitted at all, a patch may still help, by removing
 		// repetitions within the object. Text is left to compress, which is
-		// faster.
-		if depth == 0 && !o.text {
+		// faster, and the keys in a Secret do not repeat themselves.
+		if depth == 0 && !o.text && !o.secret {
 			s.tryWithoutBase()
 		}
 	}

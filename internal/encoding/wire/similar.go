@@ -16,10 +16,18 @@ import (
 // is lost.
 
 const (
-	maxSketches      = 2048     // the entries of a sketchIndex
-	maxLabelSets     = 1 << 14  // the entries of a labelIndex
-	maxSketchedBytes = 16 << 10 // the prefix of an object that its sketch describes
+	maxSketches  = 2048    // the entries of a sketchIndex
+	maxLabelSets = 1 << 14 // the entries of a labelIndex
 )
+
+// sketchedSize returns the length of the prefix that an object's sketch describes. A
+// Secret rarely finds a base, so less time is spent on looking for one.
+func (o *Object) sketchedSize() int {
+	if o.secret {
+		return 2 << 10
+	}
+	return 16 << 10
+}
 
 // sketch is a fingerprint of an object's bytes: the more runs of eight bytes
 // two objects share, the fewer bits of their sketches differ. It is a one-bit
@@ -31,7 +39,6 @@ func newSketch(raw []byte) (s sketch) {
 	// Hash every run of eight bytes into one of 256 buckets, and keep the
 	// largest hash in each. Similar objects agree in most buckets.
 	var largest [256]uint64
-	raw = raw[:min(len(raw), maxSketchedBytes)]
 	for ; len(raw) >= 8; raw = raw[1:] {
 		hash := loadWord(raw, 0) * hashFactor
 		bucket := hash >> 56

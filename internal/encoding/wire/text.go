@@ -40,6 +40,10 @@ func (o *Object) mayShareText() bool { return o.text && !o.masked && o.Size() >=
 // keep them, but must not change them. All callers get the same memory for as long as
 // any of them holds a part of it.
 func (o *Object) SharedBytes() []byte {
+	if stored := o.storage(); stored.isWhole() && stored.blocks == nil {
+		return unsafeBytes(stored.data)
+	}
+
 	o.long.mu.Lock()
 	defer o.long.mu.Unlock()
 
