@@ -170,8 +170,14 @@ func (c *Client) UpdateStatus(ctx context.Context, s *Status, manager string, ca
 	return updated, err
 }
 
-// ErrDeleted marks the failure to write the status of an object that no longer exists.
-var ErrDeleted = errors.New("the object has been deleted")
+// DeletedError is the failure to write the status of an object that no longer exists.
+type DeletedError struct {
+	UID     string // of that object
+	refusal error
+}
+
+func (e *DeletedError) Error() string { return "the object has been deleted: " + e.refusal.Error() }
+func (e *DeletedError) Unwrap() error { return e.refusal }
 
 // explainNotFound adds the cause to a refusal, because the server gives the same answer
 // for a missing object and for a missing subresource.
@@ -180,7 +186,7 @@ func (s *Status) explainNotFound(ctx context.Context, at endpoint, refusal error
 	case err != nil:
 		return fmt.Errorf("the object is deleted, or its CRD lacks subresources.status: %w", refusal)
 	case current == nil || current.UID() != string(s.object.GetUID()):
-		return fmt.Errorf("%w: %w", ErrDeleted, refusal)
+		return &DeletedError{UID: string(s.object.GetUID()), refusal: refusal}
 	default:
 		return fmt.Errorf("its kind has no status subresource; add subresources.status to the CRD: %w", refusal)
 	}

@@ -2,6 +2,7 @@ package apply_test
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -120,20 +121,20 @@ func TestUpdateStatus_leavesANewerObjectOfTheSameNameAlone(t *testing.T) {
 	}
 }
 
-// runStatusWriter runs a controller whose Reconcile calls before, and then writes the status.
-// It returns the log.
-func runStatusWriter(t *testing.T, w rig.Rig, before func()) *rig.Starts {
+// runStatusWriter runs a controller whose Reconcile calls before, writes the status, and
+// returns the errors of both. It returns the log.
+func runStatusWriter(t *testing.T, w rig.Rig, before func() error) *rig.Starts {
 	reconcile := func(ctx context.Context, c *hark.Cache, _ hark.Key, g *gadget) (hark.Result, error) {
 		if g == nil {
 			return hark.Result{}, nil
 		}
-		before()
+		other := before()
 		g.Status.Ready = true
 		err := hark.UpdateStatus(ctx, c, g)
 		if !apierrors.IsNotFound(err) {
 			t.Errorf("UpdateStatus has returned %v; want NotFound", err)
 		}
-		return hark.Result{}, err
+		return hark.Result{}, errors.Join(other, err)
 	}
 
 	log := new(rig.Starts)
@@ -147,10 +148,25 @@ func TestUpdateStatus_logsNoErrorForAnObjectThatHasJustBeenDeleted(t *testing.T)
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, rig.ErrorOf(w.Load(strings.NewReader(applytest.Definition))))
-		log := runStatusWriter(t, w, func() { _ = w.Delete(t.Context(), newGadget()) })
+		log := runStatusWriter(t, w, func() error {
+			_ = w.Delete(t.Context(), newGadget()) // a retry may come before the event
+			return nil
+		})
 
 		if len(log.Logged("ERROR")) > 0 || len(log.Logged("overtaken by a deletion")) == 0 {
 			t.Errorf("the log is %q; want only a note of the deletion", log.String())
+		}
+	})
+}
+
+func TestUpdateStatus_hidesNoOtherFailureBehindADeletion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		rig.Must(t, rig.ErrorOf(w.Load(strings.NewReader(applytest.Definition))))
+		log := runStatusWriter(t, w, func() error { return errors.Join(w.Delete(t.Context(), newGadget()), rig.ErrBroken) })
+
+		if len(log.Logged("ERROR")) == 0 {
+			t.Errorf("the log is %q; want an error", log.String())
 		}
 	})
 }
@@ -159,7 +175,7 @@ func TestUpdateStatus_namesAMissingSubresource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Register(harktest.Kind{GroupVersionKind: gadgetKind, NoStatus: true}))
-		log := runStatusWriter(t, w, func() {})
+		log := runStatusWriter(t, w, func() error { return nil })
 
 		if failures := log.Logged("ERROR"); len(failures) == 0 || !strings.Contains(failures[0], "add subresources.status") {
 			t.Errorf("the log is %q; want an error that names the subresource", log.String())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -84,11 +85,24 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 
 	// The garbage collector's deletion of a child can reach the cache before that of its
 	// owner, so correct programs meet this whenever a user deletes an object.
-	if errors.Is(ended.Err, apply.ErrDeleted) {
+	if ended.Object != nil && saysOnlyDeleted(ended.Err, ended.Object.UID()) {
 		log.Info("reconcile overtaken by a deletion", details...)
 		return
 	}
 	log.Error("reconcile failed", details...)
+}
+
+// saysOnlyDeleted reports whether each part of an error is due to the deletion of one object.
+func saysOnlyDeleted(err error, uid string) bool {
+	switch err := err.(type) { //nolint:errorlint // errors.As would accept any one part.
+	case *apply.DeletedError:
+		return err.UID == uid
+	case interface{ Unwrap() error }:
+		return saysOnlyDeleted(err.Unwrap(), uid)
+	case interface{ Unwrap() []error }:
+		return !slices.ContainsFunc(err.Unwrap(), func(part error) bool { return !saysOnlyDeleted(part, uid) })
+	}
+	return false
 }
 
 // failureHint returns the hint for a reconcile that has failed, or "".
