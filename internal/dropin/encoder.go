@@ -68,13 +68,19 @@ func (e *encoder) decodeWire(raw []byte, strings *chunk.Strings) (metav1.Object,
 
 // valueOf returns the value of a stored object. That is a new one, unless the object
 // stays decoded. Protobuf was decoded or checked when it arrived, so there is no error.
-func (e *encoder) valueOf(object *wire.Object) any {
+// limit says which strings of a text object the result shares with other values.
+func (e *encoder) valueOf(object *wire.Object, limit chunk.HeldFactor) any {
+	if value := flat.Unwrap(object); value != nil {
+		return value
+	}
 	if object.Encoding() == wire.Flat {
-		return flat.Value(object)
+		return e.codec.DecodeSharing(object, limit)
 	}
 
 	var decoded metav1.Object
-	object.WithBytesToDecode(func(raw []byte, strings chunk.Strings) { decoded, _ = e.decodeWire(raw, &strings) })
+	object.WithBytesToDecode(limit, func(raw []byte, strings *chunk.Strings) {
+		decoded, _ = e.decodeWire(raw, strings)
+	})
 
 	// A handler puts these strings into its queue. The store keeps its own anyway, whereas
 	// each decoded one would hold a whole chunk there.
@@ -98,7 +104,7 @@ func (e *encoder) isSameState(a, b *wire.Object) bool {
 	if areFlat || flat.Unwrap(a) != nil || flat.Unwrap(b) != nil {
 		return a.Equal(b)
 	}
-	return a.Equal(b) || reflect.DeepEqual(e.valueOf(a), e.valueOf(b))
+	return a.Equal(b) || reflect.DeepEqual(e.valueOf(a, chunk.LargestStrings), e.valueOf(b, chunk.LargestStrings))
 }
 
 var (

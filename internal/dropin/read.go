@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/gocampus/hark/internal/encoding/chunk"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
@@ -148,7 +149,7 @@ func (i *SharedIndexInformer) Share(object *wire.Object) any {
 // decodeShared is the decoded.DecodeFunc of SharedIndexInformer.values. Readers
 // share the result, so it is registered with client-go's mutation detector.
 func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
-	value := i.encoder.valueOf(object)
+	value := i.encoder.valueOf(object, chunk.LargestStrings)
 	i.mutations.AddObject(value)
 	return value, nil
 }
@@ -165,6 +166,14 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 		return copyable.DeepCopyObject()
 	}
 
-	defer goruntime.KeepAlive(i.texts.Read(object, listLength))
-	return i.encoder.valueOf(object)
+	// Deep copies share their strings with the cache, so these copies share theirs too.
+	// i.texts keeps the bytes into which they point while the object is hot.
+	if object.SharesText() {
+		text, _ := i.texts.Read(object, listLength, firstSharedByte) // it never fails
+		defer goruntime.KeepAlive(text)
+	}
+	return i.encoder.valueOf(object, chunk.MostStrings)
 }
+
+// firstSharedByte is the decoded.DecodeFunc of SharedIndexInformer.texts.
+func firstSharedByte(object *wire.Object) (any, error) { return &object.SharedBytes()[0], nil }

@@ -17,11 +17,19 @@ const (
 	MaxShort = maxSize / 4
 )
 
-// maxHeldFactor limits what a program holds in memory by keeping a string that
-// points into the input: at most this many times the string's own size. Shorter
-// strings are copied, so that an annotation does not hold a whole large ConfigMap. A
-// lower limit would end the sharing for objects that consist of many values.
-const maxHeldFactor = 256
+// HeldFactor limits what a program holds in memory by keeping a string that points into
+// the input: at most this many times the string's own size. Shorter strings are copied,
+// so that an annotation does not hold a whole large ConfigMap.
+type HeldFactor int
+
+const (
+	// LargestStrings suits any value, because a program may well keep one setting of each
+	// object that it sees.
+	LargestStrings HeldFactor = 4
+	// MostStrings is for the copies that stand in for deep copies. Those share all their
+	// strings, so eight workers could otherwise need eight times the memory of a list.
+	MostStrings HeldFactor = 256
+)
 
 // Strings makes the strings of one object. The zero value copies short strings into
 // chunks, and gives each long one an allocation of its own.
@@ -31,6 +39,7 @@ type Strings struct {
 	isSeparate bool // see Separate
 	sharedFrom int  // see Sharing; 0 if nothing is shared
 	long       int  // see LongText
+	shared     int  // see SharedText
 }
 
 // Separate returns Strings that use no chunks. They are for values that stay in
@@ -40,8 +49,8 @@ func Separate() Strings { return Strings{isSeparate: true} }
 // Sharing returns Strings that do not copy the long strings of input, which must
 // therefore never change. Objects that are decoded from the same input thus share
 // their text, as deep copies do.
-func Sharing(input []byte) Strings {
-	return Strings{sharedFrom: 1 + max(MaxShort, len(input)/maxHeldFactor)}
+func Sharing(input []byte, limit HeldFactor) Strings {
+	return Strings{sharedFrom: 1 + max(MaxShort, len(input)/int(limit))}
 }
 
 // Make returns a part of the input as a string.
@@ -69,6 +78,7 @@ func (s *Strings) Make(text []byte) string {
 func (s *Strings) makeLong(text []byte) string {
 	s.long += len(text)
 	if s.sharedFrom > 0 && len(text) >= s.sharedFrom {
+		s.shared += len(text)
 		return unsafe.String(&text[0], len(text))
 	}
 	return string(text)
@@ -76,3 +86,6 @@ func (s *Strings) makeLong(text []byte) string {
 
 // LongText returns the total length of the strings so far that exceed MaxShort.
 func (s *Strings) LongText() int { return s.long }
+
+// SharedText returns the total length of the strings so far that point into the input.
+func (s *Strings) SharedText() int { return s.shared }

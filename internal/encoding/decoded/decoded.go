@@ -12,7 +12,6 @@ package decoded
 import (
 	"errors"
 	"reflect"
-	"runtime"
 	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -33,7 +32,6 @@ import (
 type Cache struct {
 	// copies makes the values for readers that may modify them.
 	copies copies.Cache
-	texts  Texts
 
 	// entries is the head of a linked list that only grows, so it can be read
 	// without a lock. A controller has only a few entries.
@@ -65,7 +63,7 @@ const (
 // nil, or with the error of codec.Decode.
 //
 // listLength is the number of objects that the List returns, or NoList for a
-// Get. It helps to decide whether the object is read so often
+// Get. With ReadOnly, it helps to decide whether the object is read so often
 // that it should stay decoded: see heat.go.
 func (c *Cache) Read[T any](
 	kind kube.Kind, object *wire.Object, access Access, listLength int,
@@ -74,7 +72,7 @@ func (c *Cache) Read[T any](
 		return nil, errNoObject
 	}
 	if access == ReadWrite {
-		return c.take[T](kind, object, listLength)
+		return c.take[T](kind, object)
 	}
 
 	// If T is a view, a struct with only some fields of the kind, it was already
@@ -135,12 +133,10 @@ func (c *Cache) Borrow[T any](kind kube.Kind, object *wire.Object, read func(*T)
 // take returns a T that the caller may modify. If an earlier Borrow has left a
 // value that nobody else can still hold, take returns that. Otherwise it
 // decodes a new one.
-func (c *Cache) take[T any](kind kube.Kind, object *wire.Object, listLength int) (*T, error) {
+func (c *Cache) take[T any](kind kube.Kind, object *wire.Object) (*T, error) {
 	if taken := c.valuesOf[T](kind.GVK).Take(object); taken != nil {
 		return taken.(*T), nil
 	}
-
-	defer runtime.KeepAlive(c.texts.Read(object, listLength))
 	return c.copies.Decode[T](kind, object)
 }
 

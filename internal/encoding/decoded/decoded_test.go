@@ -246,7 +246,7 @@ func TestTake_getsOnlyAResultWithoutReaders(t *testing.T) {
 	kept := wiretest.Encode(t, wire.Protobuf, wiretest.Pod("a", "7"))
 	take := func() *corev1.Pod {
 		return mustView(t, func(o *wire.Object) (*corev1.Pod, error) {
-			return views.take[corev1.Pod](podKind, o, NoList)
+			return views.take[corev1.Pod](podKind, o)
 		}, kept)
 	}
 

@@ -18,19 +18,25 @@ import (
 	"github.com/gocampus/hark/kube"
 )
 
+const textCount, textSize = 2 * longList, 15_000
+
 var configMapKind = kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Protobuf: true}
 
-// storedTexts returns compact ConfigMaps, each with a text of its own.
-func storedTexts(t *testing.T, count, size int) (stored []*wire.Object) {
+// storedTexts returns compact ConfigMaps, each with a text of its own in a number of values,
+// and with the short value "url".
+func storedTexts(t *testing.T, values int) (stored []*wire.Object) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var compactor wire.Compactor
-	for n := range count {
-		var text strings.Builder
-		for text.Len() < size {
-			fmt.Fprintf(&text, "listen port %d\n", random.IntN(100_000))
+	for n := range textCount {
+		m := &corev1.ConfigMap{Name: fmt.Sprint("m", n), Data: map[string]string{"url": strings.Repeat("u", 200)}}
+		for key := range values {
+			var text strings.Builder
+			for text.Len() < textSize/values {
+				fmt.Fprintf(&text, "listen port %d\n", random.IntN(100_000))
+			}
+			m.Data[fmt.Sprint(key)] = text.String()
 		}
 
-		m := &corev1.ConfigMap{Name: fmt.Sprint("m", n), Data: map[string]string{"text": text.String()}}
 		object := wiretest.Encode(t, wire.Protobuf, m)
 		object.MarkText()
 		stored = append(stored, compactor.Compact(object, nil))
@@ -38,36 +44,72 @@ func storedTexts(t *testing.T, count, size int) (stored []*wire.Object) {
 	return stored
 }
 
-func TestRead_holdsTheTextOfAHotObjectOnlyOnce(t *testing.T) {
-	heaptest.SkipIfRace(t)
-	const count, size = 2 * longList, 15_000
-
-	for name, access := range map[string]Access{"copies": ReadWrite, "shared": ReadOnly} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				empty := heaptest.Live()
-				stored := storedTexts(t, count, size)
-				sizeFactor := func() float64 { return float64(heaptest.Live()-empty) / (count * size) }
-				atRest := sizeFactor()
-
-				var c Cache
-				var held []*corev1.ConfigMap
-				for range 3 {
-					for _, object := range stored {
-						held = append(held, must.Get(c.Read[corev1.ConfigMap](configMapKind, object, access, count)))
-					}
-				}
-				if factor := sizeFactor(); factor > 1.35 {
-					t.Errorf("three lists hold %.2f times the text, and the store alone %.2f", factor, atRest)
-				}
-				runtime.KeepAlive(held)
-
-				time.Sleep(3 * sweepInterval)
-				if factor := sizeFactor(); factor > atRest+0.1 {
-					t.Errorf("an idle store holds %.2f times the text; want about %.2f, as before", factor, atRest)
-				}
-				runtime.KeepAlive(stored)
-			})
-		})
+// listThrice returns the results of enough lists to make the objects hot.
+func listThrice(c *Cache, stored []*wire.Object) (listed []*corev1.ConfigMap) {
+	for range 3 {
+		for _, object := range stored {
+			listed = append(listed, must.Get(c.Read[corev1.ConfigMap](configMapKind, object, ReadOnly, len(stored))))
+		}
 	}
+	return listed
+}
+
+// measureText returns a function that gives the growth of the heap since this call, as a
+// multiple of all text.
+func measureText(t *testing.T) func() float64 {
+	heaptest.SkipIfRace(t)
+	empty := heaptest.Live()
+	return func() float64 { return float64(heaptest.Live()-empty) / (textCount * textSize) }
+}
+
+func TestRead_holdsTheTextOfAHotObjectOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sizeFactor := measureText(t)
+		stored := storedTexts(t, 2)
+		atRest := sizeFactor()
+
+		listed := listThrice(new(Cache), stored)
+		if factor := sizeFactor(); factor > 1.35 {
+			t.Errorf("the lists hold %.2f times the text, and the store alone %.2f", factor, atRest)
+		}
+		runtime.KeepAlive(listed)
+
+		time.Sleep(3 * sweepInterval)
+		if factor := sizeFactor(); factor > atRest+0.1 {
+			t.Errorf("an idle store holds %.2f times the text; want about %.2f, as before", factor, atRest)
+		}
+		runtime.KeepAlive(stored)
+	})
+}
+
+// The decoded value has copies of short strings, so it would not use the expanded bytes.
+func TestRead_leavesAHotObjectOfManyValuesCompressed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stored := storedTexts(t, 50)
+		listThrice(new(Cache), stored)
+
+		for _, object := range stored {
+			if object.StoredSize() > object.Size()*3/4 {
+				t.Fatalf("%s takes %d of its %d bytes", object, object.StoredSize(), object.Size())
+			}
+		}
+	})
+}
+
+func TestShare_letsAHandlerKeepAShortValueWithoutTheText(t *testing.T) {
+	sizeFactor := measureText(t)
+	stored := storedTexts(t, 1)
+	atRest := sizeFactor()
+
+	var c Cache
+	var urls []string
+	for _, object := range stored {
+		urls = append(urls, must.Get(c.Share[corev1.ConfigMap](configMapKind, object)).Data["url"])
+	}
+
+	if factor := sizeFactor(); factor > atRest+0.1 {
+		t.Errorf("the store and the short values hold %.2f times the text, and the store alone %.2f", factor, atRest)
+	}
+	runtime.KeepAlive(stored)
+	runtime.KeepAlive(urls)
 }

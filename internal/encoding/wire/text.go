@@ -22,6 +22,10 @@ type longData struct {
 	// stored is never nil. It changes only for a text object, and under mu.
 	stored atomic.Pointer[storage]
 
+	// hasOnlyShortStrings is set once a decoding has shown that most of a text object is
+	// not among its chunk.LargestStrings. Sharing its bytes would then save nothing.
+	hasOnlyShortStrings atomic.Bool
+
 	mu sync.Mutex
 	// shared is the first byte of the last result of SharedBytes. A weak pointer to the
 	// bytes themselves, unlike one to a slice, is valid while any string points into them.
@@ -56,21 +60,28 @@ func (o *Object) SharedBytes() []byte {
 }
 
 // WithBytesToDecode is like WithBytes for a decoder, which must make all strings of its
-// result with strings. Those of a text object then point into its SharedBytes.
-func (o *Object) WithBytesToDecode(decode func(raw []byte, strings chunk.Strings)) {
-	if o.SharesText() {
-		shared := o.SharedBytes()
-		decode(shared, chunk.Sharing(shared))
+// result with strings. Within limit, those of a text object point into its SharedBytes.
+func (o *Object) WithBytesToDecode(limit chunk.HeldFactor, decode func(raw []byte, strings *chunk.Strings)) {
+	isFutile := limit == chunk.LargestStrings && o.long != nil && o.long.hasOnlyShortStrings.Load()
+	if !o.SharesText() || isFutile {
+		o.WithBytes(func(raw []byte) { decode(raw, new(chunk.Strings)) })
 		return
 	}
-	o.WithBytes(func(raw []byte) { decode(raw, chunk.Strings{}) })
+
+	shared := o.SharedBytes()
+	strings := chunk.Sharing(shared, limit)
+	decode(shared, &strings)
+	if limit == chunk.LargestStrings && strings.SharedText() <= o.Size()/2 {
+		o.long.hasOnlyShortStrings.Store(true)
+	}
 }
 
 // PinSharedBytes lets the result of SharedBytes replace the stored form, because the
 // caller is going to hold it for long. It does nothing and returns false if nobody holds
-// such a result. Otherwise the caller must call UnpinSharedBytes when it lets go.
+// such a result, or if decoded values hardly use it. Otherwise the caller must call
+// UnpinSharedBytes when it lets go.
 func (o *Object) PinSharedBytes() (isPinned bool) {
-	if !o.SharesText() {
+	if !o.SharesText() || o.long.hasOnlyShortStrings.Load() {
 		return false
 	}
 	o.long.mu.Lock()
