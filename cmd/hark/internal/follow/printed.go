@@ -3,6 +3,7 @@ package follow
 import (
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/gocampus/hark/cmd/hark/internal/printer"
@@ -31,6 +32,12 @@ func toPrinterEvent(
 	if object != nil {
 		event.ResourceVersion = object.ResourceVersion()
 		event.Deleting = object.Deleting()
+	}
+
+	// The error is dropped, because a pod that does not fit its Go type is decoded
+	// into a map below, in which some of its status may still be readable.
+	if p.UsesPod(event) {
+		event.Pod, _ = codec.As[corev1.Pod](object)
 	}
 
 	needsObject, needsOld := p.NeededStates(event)

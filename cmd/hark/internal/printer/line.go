@@ -86,10 +86,7 @@ func (p *Printer) appendEventType(dst []byte, t watch.EventType) []byte {
 // appendStatus appends the status of the object, and "deleting" if the object is
 // marked for deletion and the status does not show it.
 func (p *Printer) appendStatus(dst []byte, event Event) []byte {
-	summary := ""
-	if event.Object != nil && showsStatus(event) {
-		summary = p.options.Status(event)
-	}
+	summary := p.statusOf(event)
 	if summary != "" {
 		dst = append(dst, ' ')
 		dst = append(dst, text.Printable(summary)...)
@@ -118,8 +115,16 @@ func saysTerminating(summary string) bool {
 // A deleted object no longer has one.
 func showsStatus(event Event) bool { return event.Type != watch.EventDeleted }
 
-// statusOf is the default of Options.Status.
-func statusOf(event Event) string {
+// statusOf returns the status for the line of an event, or "" if it has none.
+func (p *Printer) statusOf(event Event) string {
+	switch {
+	case event.Pod != nil:
+		return status.OfPod(event.Pod)
+	case event.Object == nil || !showsStatus(event):
+		return ""
+	case p.options.Status != nil:
+		return p.options.Status(event)
+	}
 	return status.Of(event.Kind.Group, event.Kind.Kind, event.Object, event.Time)
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -71,6 +72,9 @@ type Event struct {
 	// not be decoded, and may be left out if NeededStates says so. Append
 	// redacts a Secret in place, so the map must not be shared.
 	Object map[string]any
+	// Pod is the same state as Object, in its Go type. It is optional, and must be
+	// nil unless UsesPod says otherwise.
+	Pod *corev1.Pod
 	// Old is the state before a modification, with the same rules as Object.
 	Old map[string]any
 	// Deleting is true if the object has a deletionTimestamp. It is ignored in
@@ -121,21 +125,30 @@ type Printer struct {
 func New(options Options) *Printer {
 	options.Format = cmp.Or(options.Format, Text)
 	options.Lang = cmp.Or(options.Lang, text.English)
-	if options.Status == nil {
-		options.Status = statusOf
-	}
 	return &Printer{options: options, kinds: newKindColumn(options)}
+}
+
+// UsesPod reports whether Append would take the status from the Pod of an event.
+// Without it, Append must convert Object to that type, which costs several times
+// as much as decoding the pod. UsesPod looks only at the event's type and kind.
+func (p *Printer) UsesPod(event Event) bool {
+	isPod := event.Kind == corev1.SchemeGroupVersion.WithKind("Pod")
+	hasDefaultStatus := p.options.Format == Text && p.options.Status == nil
+	return isPod && hasDefaultStatus && showsStatus(event)
 }
 
 // NeededStates reports whether Append needs the Object and the Old of an event,
 // so that the caller can avoid decoding them. It looks only at the event's
-// type.
+// type, and at whether it has a Pod.
 func (p *Printer) NeededStates(event Event) (object, old bool) {
 	old = event.Type == watch.EventModified && (p.options.Diff || p.options.Explain)
 	switch p.options.Format {
 	case JSON, YAML:
 		return true, old
 	case Text:
+		if event.Pod != nil {
+			return old || p.options.Explain, old
+		}
 		return showsStatus(event), old
 	default: // Name prints only the kind and the key
 		return false, false

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -234,6 +236,48 @@ func TestNeeds_listsAllPartsThatArePrinted(t *testing.T) {
 			if d := cmp.Diff(printAll(t, options, recordedEvents(t)), printAll(t, options, lean)); d != "" {
 				t.Errorf("%s, diff %v: (-all +needed):\n%s", format, diff, d)
 			}
+		}
+	}
+}
+
+func TestUsesPod_leavesTheOutputAsItIs(t *testing.T) {
+	for name, tc := range map[string]struct {
+		options    Options
+		pods, maps int // how many events use a Pod, and how many of those need Object too
+	}{
+		"text":       {Options{}, 7, 0},
+		"diff":       {Options{Diff: true}, 7, 3},
+		"explain":    {Options{Explain: true}, 7, 7},
+		"own status": {Options{Status: func(Event) string { return "own" }}, 0, 0},
+		"json":       {Options{Format: JSON}, 0, 0},
+	} {
+		p := New(tc.options)
+		events := recordedEvents(t)
+		pods, maps := 0, 0
+		for i := range events {
+			e := &events[i]
+			if e.Object == nil || !p.UsesPod(*e) {
+				continue
+			}
+
+			pods++
+			e.Pod = &corev1.Pod{}
+			if err := runtime.DefaultUnstructuredConverter.FromUnstructured(e.Object, e.Pod); err != nil {
+				t.Fatal(err)
+			}
+			if needsObject, _ := p.NeededStates(*e); needsObject {
+				maps++
+			} else {
+				e.Object = nil
+			}
+		}
+
+		if pods != tc.pods || maps != tc.maps {
+			t.Errorf("%s: got %d pods and %d maps; want %d and %d", name, pods, maps, tc.pods, tc.maps)
+		}
+		want := printAll(t, tc.options, recordedEvents(t))
+		if d := cmp.Diff(want, printAll(t, tc.options, events)); d != "" {
+			t.Errorf("%s: (-maps +pods):\n%s", name, d)
 		}
 	}
 }

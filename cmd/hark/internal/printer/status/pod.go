@@ -10,18 +10,23 @@ import (
 	"github.com/gocampus/hark/internal/display/podstatus"
 )
 
-// podStatus returns the columns READY and STATUS of "kubectl get pods". If
-// containers have restarted, it adds how often, and why the last one ended:
-//
-//	0/1 CrashLoopBackOff restarts=5 (OOMKilled)
+// podStatus is OfPod for decoded JSON.
 func podStatus(o map[string]any) string {
 	var pod corev1.Pod
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(o, &pod); err != nil {
 		// A field has the wrong type, but the phase may still be readable.
 		return textAt(o, "status", "phase")
 	}
+	return OfPod(&pod)
+}
 
-	summary := podstatus.Of(&pod)
+// OfPod is like Of for a pod in its Go type. It returns the columns READY and
+// STATUS of "kubectl get pods". If containers have restarted, it adds how often,
+// and why the last one ended:
+//
+//	0/1 CrashLoopBackOff restarts=5 (OOMKilled)
+func OfPod(pod *corev1.Pod) string {
+	summary := podstatus.Of(pod)
 	line := fmt.Sprintf("%d/%d %s", summary.Ready, summary.Containers, summary.Status)
 	line = strings.TrimSpace(line) // the status may be empty
 	if summary.Restarts == 0 {
@@ -29,7 +34,7 @@ func podStatus(o map[string]any) string {
 	}
 
 	line += fmt.Sprintf(" restarts=%d", summary.Restarts)
-	if why := lastTerminationReason(&pod); why != "" {
+	if why := lastTerminationReason(pod); why != "" {
 		line += " (" + why + ")"
 	}
 	return line
