@@ -62,6 +62,7 @@ func compareQueues(b *testing.B, newQueue, newPeer func() queue) {
 func addQueueCosts(costs map[string]float64, q queue, items []string) {
 	process := func(string) {
 		item, _ := q.Get()
+		q.Forget(item)
 		q.Done(item)
 	}
 	forAll := func(what string, do func(item string)) {
