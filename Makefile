@@ -19,7 +19,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
 
 .PHONY: help test test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
-	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes images snapshot
+	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes bench-tool images snapshot
 
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-17s%s\n", $$1, $$2 }'
@@ -167,6 +167,10 @@ bench-replicas: # several processes for one controller; writes docs/reference/be
 bench-writes: ## hark.Apply beside CreateOrPatch and an unconditional apply, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
 		$(GO) test -vet=off -timeout 30m ./e2e/bench/writes -bench . -benchtime 3x
+
+bench-tool: ## hark watch beside kubectl get --watch, on a real API server; needs kubectl
+	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
+		$(GO) test -vet=off -timeout 30m ./e2e/bench/tool -bench . -benchtime $(ROUNDS)x
 
 images: ## the images of the docs; needs kubectl, Chromium and a font for Chinese
 	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
