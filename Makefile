@@ -7,6 +7,8 @@ SEEDS    ?= 10000
 SEED     ?= $(HARK_SEED)
 DURATION ?= 5m
 ROUNDS   ?= 3
+# The latest release, which is newer than the one that the modules require.
+CLIENT_GO ?= v0.38.0
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
@@ -33,7 +35,6 @@ test-all: ## all tests that need no real server or browser, at their full length
 	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
 
 # The tag adds the tests of what client-go 0.38 has introduced. suites/repository needs the clone's own workspace.
-client-go: CLIENT_GO = v0.38.0
 client-go: CLIENT_GO_TESTS = -short
 client-go: ## the library's short tests and the tool's build with a newer client-go; CLIENT_GO=v0.38.0
 	$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) build ./cmd/hark/... ./examples/...
@@ -157,7 +158,9 @@ vuln: ## known vulnerabilities in the dependencies
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
 bench: ## Hark beside its peers; writes e2e/bench/results.md and the tables of the docs; ROUNDS=3, ROWS=REGEXP for some groups
-	$(GO) run ./e2e/bench -rounds $(ROUNDS) -rows '$(ROWS)' -doc e2e/bench/results.md -timelines e2e/bench/chart/timelines
+	ALL_MODULES=1 .ci/with-client-go $(CLIENT_GO) $(GO) build -o bin/bench-client-go ./e2e/bench
+	$(GO) run ./e2e/bench -client-go "$(CURDIR)/bin/bench-client-go" -rounds $(ROUNDS) -rows '$(ROWS)' \
+		-doc e2e/bench/results.md -timelines e2e/bench/chart/timelines
 	$(GO) run ./e2e/bench readme .
 	$(GO) run ./e2e/bench/chart
 

@@ -74,12 +74,13 @@ func benchmark(args []string) error {
 
 	fmt.Fprintln(os.Stderr, "#", process.DescribeMachine())
 	runner := &rows.Runner{
-		Program:      program,
-		Rounds:       o.rounds,
-		StartCluster: rows.StartRealCluster,
-		Profiles:     o.profiles,
-		Timelines:    o.timelines,
-		Log:          os.Stderr,
+		Program:         program,
+		ClientGoProgram: o.clientGo,
+		Rounds:          o.rounds,
+		StartCluster:    rows.StartRealCluster,
+		Profiles:        o.profiles,
+		Timelines:       o.timelines,
+		Log:             os.Stderr,
 	}
 	lines, err := runner.All(ctx, o.groups, os.Stdout)
 	if ctx.Err() != nil {

@@ -18,6 +18,7 @@ type options struct {
 	groups []rows.Group // what to measure; never empty
 	rounds int          // how many times each compared program is measured
 
+	clientGo      string // see rows.Runner.ClientGoProgram
 	profiles      string // the directory for CPU profiles, or ""
 	timelines     string // the directory for the data of the chart, or ""
 	doc           string // the document whose table is updated, or ""
@@ -37,6 +38,8 @@ func parse(args []string) (*options, error) {
 		"measure only the groups of rows that match this regular expression")
 	objects := flags.String("objects", "",
 		"measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
+	clientGo := flags.String("client-go", "",
+		"run the programs on client-go with this `executable`: the benchmark, built with another client-go")
 	profiles := flags.String("profiles", "",
 		"write CPU profiles into this directory")
 	timelines := flags.String("timelines", "",
@@ -68,6 +71,7 @@ func parse(args []string) (*options, error) {
 	o := &options{
 		groups:        groups,
 		rounds:        scale.Rounds,
+		clientGo:      *clientGo,
 		profiles:      *profiles,
 		timelines:     *timelines,
 		doc:           *doc,

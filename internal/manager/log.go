@@ -93,8 +93,9 @@ func (c *Controller) logReconcile(ended *controller.Reconcile) {
 }
 
 // saysOnlyDeleted reports whether each part of an error is due to the deletion of one object.
+// errors.As would accept any one part.
 func saysOnlyDeleted(err error, uid string) bool {
-	switch err := err.(type) { //nolint:errorlint // errors.As would accept any one part.
+	switch err := err.(type) {
 	case *apply.DeletedError:
 		return err.UID == uid
 	case interface{ Unwrap() error }:

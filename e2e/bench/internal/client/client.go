@@ -20,12 +20,13 @@
 //	+hark          client-go, manager: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
 //	+handwritten   client-go: with +strip, do so by a function of its own
-//	+unwrapped     client-go: with +hark, leave out WrapConfig
+//	+unwrapped     client-go: with +hark, call Use without WrapConfig, instead of Wrap
 //	+index         client-go: index pods by node
 //	+keep          client-go: a handler keeps the latest version of each pod
 //	+collect       client-go: list all pods periodically, instead of resyncs
 //	+slim          client-go, manager: keep only the fields that +view reads
 //	+dynamic       client-go: use the dynamic client even for a built-in kind
+//	+queue         manager: use harkctrl.NewQueue
 //	+wrap          manager: wrap the reconciler with harkctrl.Wrap
 //	+dash          manager: add a dashboard
 //	+fail          manager: the reconcile of ReconcileCPU returns an error
@@ -142,6 +143,7 @@ type Result map[string]float64
 const (
 	// These are measured when the side has handled the objects of its first list.
 	SyncCPU    = "sync cpu"    // per object
+	SyncTime   = "sync time"   // on the wall clock, for all objects
 	Heap       = "heap"        // per object, without the heap of the empty process
 	SyncedHeap = "synced heap" // of the whole process
 	PeakRSS    = "peak rss"    // of the process so far

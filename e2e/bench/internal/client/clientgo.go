@@ -19,6 +19,7 @@ import (
 	runtimecache "sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
 	"github.com/gocampus/hark/internal/testing/must"
 )
@@ -66,6 +67,11 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 	}
 	if s.job.has("+index") {
 		s.heldHeap = func() float64 { return heapWithHeldPods(informer) }
+	}
+	if s.job.Set.Kind == input.ConfigMaps {
+		lister := corelisters.NewConfigMapLister(informer.GetIndexer())
+		list := func() ([]*corev1.ConfigMap, error) { return lister.List(labels.Everything()) }
+		s.reads = []read{{name: ListCPU, do: func() error { return expectSome(list()) }}}
 	}
 
 	reconcile := s.job.clientGoReconcile(informer, pods)
@@ -139,13 +145,9 @@ func (j *Job) clientGoReconcile(
 
 // clientGoInformer returns an informer for the job's kind. It is a typed
 // informer that uses protobuf, unless the kind is a custom resource or the side
-// has the variant "+dynamic". With "+hark", only pods are supported as a typed
-// kind.
+// has the variant "+dynamic". With "+unwrapped", only pods are supported.
 func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
 	kind := j.Set.Kind
-	if j.has("+hark") && !j.has("+unwrapped") {
-		config = clientgo.WrapConfig(config)
-	}
 	if !kind.Protobuf || j.has("+dynamic") {
 		return j.dynamicInformer(config)
 	}
@@ -165,10 +167,13 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 		resync = 0
 	}
 	shared := informers.NewSharedInformerFactory(client, resync)
-	if j.has("+hark") {
+	switch {
+	case j.has("+unwrapped"):
 		if err := clientgo.Use(shared, client.CoreV1().Pods(metav1.NamespaceAll), nil); err != nil {
 			return nil, err
 		}
+	case j.has("+hark"):
+		shared = harkinformers.Wrap(shared)
 	}
 	generic, err := shared.ForResource(kind.GVR)
 	if err != nil {
@@ -179,6 +184,9 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 
 // dynamicInformer returns an informer of unstructured objects.
 func (j *Job) dynamicInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
+	if j.has("+hark") {
+		config = clientgo.WrapConfig(config)
+	}
 	client, err := dynamic.NewForConfig(config)
 	if err != nil {
 		return nil, err

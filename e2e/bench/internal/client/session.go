@@ -177,11 +177,12 @@ func (s *session) measureSync(config *rest.Config, result Result) error {
 	emptyHeap := process.LiveHeap()
 
 	err := s.job.profiled("start", func() error {
-		began := process.CPUTime()
+		began, beganAt := process.CPUTime(), time.Now()
 		if err := start(s, config); err != nil {
 			return err
 		}
 		<-s.handledAll
+		result[SyncTime] = time.Since(beganAt).Seconds()
 		process.WaitUntilIdle()
 		result[SyncCPU] = (process.CPUTime() - began).Seconds() / count
 		return nil

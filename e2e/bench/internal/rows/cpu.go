@@ -41,6 +41,11 @@ func updateRows(job client.Job) []row {
 	return dropinRows(fmt.Sprintf("update-%.0f", job.Rate), value{client.UpdateCPU, title})
 }
 
+// syncTime is the time from the start until the worker has handled a number of pods.
+func syncTime(pods int) value {
+	return value{client.SyncTime, fmt.Sprintf("Wall time until a start has handled %d pods", pods)}
+}
+
 // slowUpdatesGroup updates each pod once, so that the peer too has to collect garbage.
 func slowUpdatesGroup(s Scale) Group {
 	pods := podsOnNodes(s.Pods / 5)
@@ -58,7 +63,8 @@ func fastUpdatesGroup(s Scale) Group {
 		fmt.Sprintf("CPU per pod in a relist of %d pods, of which a tenth have changed", pods.Count),
 	}
 
-	rows := append(dropinRows("streamed", start), updateRows(job)...)
+	rows := append(dropinRows("streamed", start), dropinRows("streamed-time", syncTime(pods.Count))...)
+	rows = append(rows, updateRows(job)...)
 	rows = append(rows, dropinRows("relist", relist)...)
 	return Group{Name: "cpu-fast", job: job, measure: (*Runner).measureReplay, rows: rows}
 }
@@ -85,6 +91,11 @@ func listsGroup(size string, pods int) Group {
 		rows: []row{
 			unstreamed("harkctrl", operator, harkOperator), unstreamed("listers", listers, harkListers),
 			unstreamed("listers-unindexed", unindexed, harkUnindexed),
+			{
+				name:  "listers-unstreamed-time-" + size,
+				value: value{client.SyncTime, syncTime(pods).title + ", without streaming lists"},
+				peer:  listers.with("+unstreamed"), ours: harkListers.with("+unstreamed"),
+			},
 		},
 	}
 }
@@ -131,6 +142,28 @@ func textGroup(s Scale) Group {
 			uncompressed("configmaps-heap", heap, operator, harkOperator),
 			uncompressed("text-sync-cpu", start, stock, hark),
 			uncompressed("text-heap", heap, stock, hark),
+		},
+	}
+}
+
+// listedTextGroup has a program that keeps listing objects with text. Their decoded
+// values are hardly larger than their bytes, so a cache must not hold both.
+func listedTextGroup(s Scale) Group {
+	set := input.Set{Kind: input.ConfigMaps, Count: s.Pods / 4, ExtraBytes: 5000}
+	objects := fmt.Sprintf("%d ConfigMaps with 5 KB of text", set.Count)
+	heap := value{client.ReadHeap, "Heap while the program keeps listing " + objects}
+	list := value{client.ListCPU, "CPU for each of those lists of " + objects}
+	harkStock := side{stock.name + "+hark", harkListers.title}
+
+	return Group{
+		Name:    "cpu-listed-text",
+		job:     client.Job{Set: set, ReadFor: s.readFor()},
+		measure: (*Runner).measureReplay,
+		rows: []row{
+			{name: "configmaps-listed-heap", value: heap, peer: operator, ours: harkOperator},
+			{name: "configmaps-listed", value: list, peer: operator, ours: harkOperator},
+			{name: "listers-text-heap", value: heap, peer: stock, ours: harkStock},
+			{name: "listers-text", value: list, peer: stock, ours: harkStock},
 		},
 	}
 }

@@ -43,7 +43,7 @@ func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
-		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), textGroup(s),
+		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), textGroup(s), listedTextGroup(s),
 		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),

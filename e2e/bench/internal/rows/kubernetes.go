@@ -74,6 +74,7 @@ func (r *Runner) measureKubernetes(
 
 	runner := *r
 	runner.Program = filepath.Join(dir, "controllers")
+	runner.ClientGoProgram = "" // a release of Kubernetes needs its own client-go
 	if err := r.buildControllers(ctx, runner.Program); err != nil {
 		return nil, fmt.Errorf("building Kubernetes' controllers: %w", err)
 	}

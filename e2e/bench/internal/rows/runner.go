@@ -30,6 +30,10 @@ type Runner struct {
 	// side, and "serve" for the replay server. It is usually the
 	// benchmark's own.
 	Program string
+	// ClientGoProgram, unless it is "", replaces Program for the sides whose library is
+	// client-go. It is the benchmark built with the latest client-go, which
+	// controller-runtime may not support yet.
+	ClientGoProgram string
 	// Rounds is how many times each side is measured.
 	Rounds int
 	// StartCluster starts an empty API server for a group that needs a real one;
@@ -215,7 +219,11 @@ func (r *Runner) runInSubprocess(ctx context.Context, job client.Job) (client.Re
 	if err != nil {
 		return nil, err
 	}
-	command := exec.CommandContext(ctx, r.Program, "side", string(argument))
+	program := r.Program
+	if strings.HasPrefix(job.Side, "client-go") {
+		program = cmp.Or(r.ClientGoProgram, r.Program)
+	}
+	command := exec.CommandContext(ctx, program, "side", string(argument))
 	command.Stderr = os.Stderr
 
 	// Nothing is written to this pipe. A side exits when its input ends, so it
