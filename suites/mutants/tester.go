@@ -33,11 +33,10 @@ type suite struct {
 	rule string
 }
 
-// The simulation catches most bugs within firstSeeds. If it does not, the
-// ordinary tests run next, and only then is it repeated with allSeeds.
+// A random test stops at its first failure, so most bugs need only a few of these seeds.
 const (
-	firstSeeds = 500
-	allSeeds   = 2000
+	simulationSeeds = 2000
+	dropInSeeds     = 500
 )
 
 // controllerSuites are the ordinary tests that run whole controllers. So they
@@ -71,7 +70,7 @@ func (b bug) suites() []suite {
 			dir:        "controllerruntime/harkctrl",
 			tests:      "^TestCache_satisfiesTheOracle$",
 			simulation: true,
-			seeds:      firstSeeds,
+			seeds:      dropInSeeds,
 			rule:       rule,
 		}}
 	}
@@ -81,7 +80,7 @@ func (b bug) suites() []suite {
 			dir:        "controllerruntime/harkctrl/internal/scripted",
 			tests:      "^TestCache_equalsStockInRandomHistories$",
 			simulation: true,
-			seeds:      firstSeeds,
+			seeds:      dropInSeeds,
 		}}
 	}
 
@@ -97,12 +96,11 @@ func (b bug) suites() []suite {
 	}
 
 	suites := []suite{
-		{dir: "suites/simulation", simulation: true, seeds: firstSeeds},
+		{dir: "suites/simulation", simulation: true, seeds: simulationSeeds},
 		own,
 		{dir: "e2e/forms"},
 	}
-	suites = appendMissing(suites, controllerSuites)
-	return append(suites, suite{dir: "suites/simulation", simulation: true, seeds: allSeeds})
+	return appendMissing(suites, controllerSuites)
 }
 
 // appendMissing appends each element of more to suites, unless it is there
