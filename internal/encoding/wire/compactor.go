@@ -67,7 +67,9 @@ const (
 // isMostlyPayload reports whether most of an object is data of its user. Unlike the
 // fields of a pod, that is either nearly the same as another object's, or unrelated.
 func (o *Object) isMostlyPayload() bool {
-	return (o.text && o.Size() >= longText) || (o.secret && o.Size() >= longSecret)
+	isLongText := o.text && o.Size() >= longText
+	isLongSecret := o.secret && o.Size() >= longSecret
+	return isLongText || isLongSecret
 }
 
 // Compact returns an object that is equal to o and is not borrowed from a
