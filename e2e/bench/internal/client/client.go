@@ -143,7 +143,8 @@ type Result map[string]float64
 const (
 	// These are measured when the side has handled the objects of its first list.
 	SyncCPU    = "sync cpu"    // per object
-	SyncTime   = "sync time"   // on the wall clock, for all objects
+	SyncTime   = "sync time"   // on the wall clock, until the informer had synced
+	HandleTime = "handle time" // on the wall clock, for all objects
 	Heap       = "heap"        // per object, without the heap of the empty process
 	SyncedHeap = "synced heap" // of the whole process
 	PeakRSS    = "peak rss"    // of the process so far

@@ -76,8 +76,9 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 
 	reconcile := s.job.clientGoReconcile(informer, pods)
 	s.getLast = func() error { return reconcile(s.job.Last.String()) }
+	s.synced = informer.HasSyncedChecker().Done()
 	go func() {
-		cache.WaitForCacheSync(context.Background().Done(), informer.HasSynced)
+		<-s.synced
 		s.runWorker(q, s.job.Last.String(), reconcile)
 	}()
 	go informer.RunWithContext(context.Background())

@@ -29,9 +29,10 @@ type session struct {
 
 	// The function that starts the side sets these.
 	reads    []read
-	getLast  func() error   // gets Job.Last; only a relist needs it
-	heldHeap func() float64 // measures HeldHeap; it may be nil
-	collect  func() error   // lists all pods; it is nil without +collect
+	synced   <-chan struct{} // is closed when the informer has synced; it may be nil
+	getLast  func() error    // gets Job.Last; only a relist needs it
+	heldHeap func() float64  // measures HeldHeap; it may be nil
+	collect  func() error    // lists all pods; it is nil without +collect
 
 	// handledAll receives a signal each time the worker has handled another
 	// Set.Count objects: after the first list, and then after each resync. A
@@ -181,8 +182,12 @@ func (s *session) measureSync(config *rest.Config, result Result) error {
 		if err := start(s, config); err != nil {
 			return err
 		}
+		if s.synced != nil {
+			<-s.synced
+			result[SyncTime] = time.Since(beganAt).Seconds()
+		}
 		<-s.handledAll
-		result[SyncTime] = time.Since(beganAt).Seconds()
+		result[HandleTime] = time.Since(beganAt).Seconds()
 		process.WaitUntilIdle()
 		result[SyncCPU] = (process.CPUTime() - began).Seconds() / count
 		return nil

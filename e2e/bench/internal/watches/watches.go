@@ -47,9 +47,16 @@ type Control struct {
 const minWatchAge = 1100 * time.Millisecond
 
 // AddTo wraps the transport of config, so that c sees its watches.
+//
+// The result is a plain http.Transport, as in a program that is not being measured.
+// harkinformers.Wrap leaves gzip to net/http if it finds a layer that it does not know.
 func (c *Control) AddTo(config *rest.Config) {
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
-		return transport{next: next, control: c}
+		plain := &http.Transport{DisableCompression: config.DisableCompression, Protocols: new(http.Protocols)}
+		plain.Protocols.SetHTTP1(true) // HTTP/2 would register itself for "https"
+		plain.RegisterProtocol("http", transport{next: next, control: c})
+		plain.RegisterProtocol("https", transport{next: next, control: c})
+		return plain
 	})
 }
 
@@ -152,9 +159,6 @@ type transport struct {
 	next    http.RoundTripper
 	control *Control
 }
-
-// WrappedRoundTripper lets client-go's helpers reach the underlying transport.
-func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
 
 func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	if !request.URL.Query().Has("watch") {
