@@ -33,11 +33,17 @@ func wrap(next http.RoundTripper) http.RoundTripper {
 	return next
 }
 
-// withoutHolders looks through the layers in which client-go keeps a transport. It stops
-// at any other layer, as in rest.Config.Transport, because that may read the bodies.
+// withoutHolders looks through the layers in which client-go keeps a transport or adds
+// credentials. It stops at any other layer, because that may read the bodies.
 func withoutHolders(t http.RoundTripper) http.RoundTripper {
 	holder, isWrapper := t.(utilnet.RoundTripperWrapper)
-	if isWrapper && reflect.Indirect(reflect.ValueOf(t)).Type().PkgPath() == "k8s.io/client-go/transport" {
+	if !isWrapper {
+		return t
+	}
+
+	origin := reflect.Indirect(reflect.ValueOf(t)).Type().PkgPath()
+	isAuthPlugin := strings.HasPrefix(origin, "k8s.io/client-go/plugin/pkg/client/auth/")
+	if origin == "k8s.io/client-go/transport" || isAuthPlugin {
 		return withoutHolders(holder.WrappedRoundTripper())
 	}
 	return t

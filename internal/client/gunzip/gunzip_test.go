@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"k8s.io/client-go/rest"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/gocampus/hark/internal/client/gunzip"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -127,6 +128,27 @@ func TestInstall_leavesPlainBodiesToTheProgramsTransports(t *testing.T) {
 		if err := response.Body.Close(); err != nil || string(s.seen) != "plain" {
 			t.Errorf("got %q, %v", s.seen, err)
 		}
+	}
+}
+
+// harkinformers.Wrap gets a finished transport, and managed clusters log in by a plugin.
+func TestInstall_decompressesAboveACredentialPlugin(t *testing.T) {
+	served := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		_, _ = w.Write(compress("plain"))
+	})
+	served.ExecProvider = &clientcmdapi.ExecConfig{
+		APIVersion: "client.authentication.k8s.io/v1", Command: "unused", InteractiveMode: "Never",
+	}
+	config := &rest.Config{Host: served.Host, Transport: must.Get(rest.TransportFor(served))}
+	gunzip.Install(config)
+
+	// The plugin is not run for a request that has credentials already.
+	response := get(t, config, http.Header{"Authorization": {"Bearer token"}})
+	defer response.Body.Close()
+	reader := fmt.Sprintf("%T", response.Body)
+	if text := string(must.Get(io.ReadAll(response.Body))); text != "plain" || reader != "*gunzip.body" {
+		t.Errorf("got %q from a %s", text, reader)
 	}
 }
 
