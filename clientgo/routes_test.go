@@ -36,10 +36,10 @@ func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 		for _, b := range contract.Wrapped {
 			contract.RunInBubble(t, route+"/"+b.Title, func(t *testing.T) {
 				w := contract.NewWorld(t, b, contract.Hark)
-				for n := range 100 {
+				for n := range 1000 {
 					rig.Must(t, w.Server.Put(rig.ConfigMap(fmt.Sprint("o", n), "text", strings.Repeat("a", 1000))))
 				}
-				w.Server.Inject(harktest.Fault{BytesPerSecond: 1000})
+				w.Server.Inject(harktest.Fault{BytesPerSecond: 10_000})
 
 				informer := informerByRoute(w, route)
 				var hasBegun atomic.Bool

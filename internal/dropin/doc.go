@@ -8,6 +8,7 @@
 //
 //	source.go     sends the reflector's requests through the user's ListerWatcher
 //	response.go   reads the response, or takes the ListerWatcher's decoded objects
+//	prefetch.go   reads and decodes a list ahead, on other cores
 //	decode.go     decodes an object of the response, as client-go would
 //	encoder.go    calls the transform, and writes its result as compact bytes
 //	transform.go  knows the transforms whose result needs no check
