@@ -179,6 +179,7 @@ const (
 	ListCPU      = "list cpu"      // listing all pods
 	LimitCPU     = "limit cpu"     // listing pods with a limit of one
 	LabelCPU     = "label cpu"     // listing Job.FewPods in all namespaces
+	IndexerCPU   = "indexer cpu"   // the same with clientgo.List
 	IndexCPU     = "index cpu"     // listing by an index
 	NoCopyCPU    = "no copy cpu"   // listing by an index, without a deep copy
 	ReconcileCPU = "reconcile cpu" // a wrapped reconcile that lists all Secrets

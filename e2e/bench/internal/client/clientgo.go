@@ -62,6 +62,7 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 	pods := corelisters.NewPodLister(informer.GetIndexer())
 	listAll := func() error { return expectSome(pods.List(labels.Everything())) }
 	s.reads = []read{{name: ListCPU, do: listAll}}
+	s.reads = append(s.reads, s.job.indexerReads(informer)...)
 	if s.job.has("+collect") {
 		s.collect = listAll
 	}
@@ -83,6 +84,18 @@ func startClientGoPipeline(s *session, config *rest.Config) error {
 	}()
 	go informer.RunWithContext(context.Background())
 	return nil
+}
+
+// indexerReads returns the read for IndexerCPU, if the job has one.
+func (j *Job) indexerReads(informer cache.SharedIndexInformer) []read {
+	if j.FewPods == nil || !j.has("+hark") {
+		return nil
+	}
+
+	selector := labels.SelectorFromSet(j.FewPods)
+	return []read{{name: IndexerCPU, do: func() error {
+		return expectSome(clientgo.List[corev1.Pod](informer.GetIndexer(), metav1.NamespaceAll, selector))
+	}}}
 }
 
 // configureInformer sets the transform and the index that the side's variants

@@ -2,6 +2,7 @@ package rows
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
@@ -41,9 +42,14 @@ func updateRows(job client.Job) []row {
 	return dropinRows(fmt.Sprintf("update-%.0f", job.Rate), value{client.UpdateCPU, title})
 }
 
-// syncTime is the time from the start until the worker has handled a number of pods.
-func syncTime(pods int) value {
-	return value{client.SyncTime, fmt.Sprintf("Wall time until a start has handled %d pods", pods)}
+// syncTime is the time from the start until HasSynced is true. objects describes the list.
+func syncTime(objects string) value {
+	return value{client.SyncTime, "Wall time until the cache has synced " + objects}
+}
+
+// handleTime is like syncTime, but lasts until the worker has handled each object.
+func handleTime(objects string) value {
+	return value{client.HandleTime, "Wall time until a start has handled " + objects}
 }
 
 // slowUpdatesGroup updates each pod once, so that the peer too has to collect garbage.
@@ -63,9 +69,11 @@ func fastUpdatesGroup(s Scale) Group {
 		fmt.Sprintf("CPU per pod in a relist of %d pods, of which a tenth have changed", pods.Count),
 	}
 
-	rows := append(dropinRows("streamed", start), dropinRows("streamed-time", syncTime(pods.Count))...)
-	rows = append(rows, updateRows(job)...)
-	rows = append(rows, dropinRows("relist", relist)...)
+	objects := fmt.Sprintf("%d pods", pods.Count)
+	rows := slices.Concat(
+		dropinRows("streamed", start),
+		dropinRows("streamed-sync", syncTime(objects)), dropinRows("streamed-time", handleTime(objects)),
+		updateRows(job), dropinRows("relist", relist))
 	return Group{Name: "cpu-fast", job: job, measure: (*Runner).measureReplay, rows: rows}
 }
 
@@ -73,11 +81,9 @@ func fastUpdatesGroup(s Scale) Group {
 func listsGroup(size string, pods int) Group {
 	title := fmt.Sprintf("CPU per pod at a start without streaming lists, with %d pods", pods)
 	start := value{client.SyncCPU, title}
-	unstreamed := func(program string, peer, ours side) row {
-		return row{
-			name: program + "-unstreamed-start-" + size, value: start,
-			peer: peer.with("+unstreamed"), ours: ours.with("+unstreamed"),
-		}
+	objects := fmt.Sprintf("%d pods, without streaming lists", pods)
+	unstreamed := func(name string, v value, peer, ours side) row {
+		return row{name: name + "-" + size, value: v, peer: peer.with("+unstreamed"), ours: ours.with("+unstreamed")}
 	}
 
 	// Without an index function, Hark need not decode a pod when it arrives.
@@ -89,12 +95,33 @@ func listsGroup(size string, pods int) Group {
 		job:     client.Job{Set: podsOnNodes(pods)},
 		measure: (*Runner).measureReplay,
 		rows: []row{
-			unstreamed("harkctrl", operator, harkOperator), unstreamed("listers", listers, harkListers),
-			unstreamed("listers-unindexed", unindexed, harkUnindexed),
+			unstreamed("harkctrl-unstreamed-start", start, operator, harkOperator),
+			unstreamed("harkctrl-unstreamed-sync", syncTime(objects), operator, harkOperator),
+			unstreamed("listers-unstreamed-start", start, listers, harkListers),
+			unstreamed("listers-unindexed-unstreamed-start", start, unindexed, harkUnindexed),
+			unstreamed("listers-unstreamed-sync", syncTime(objects), listers, harkListers),
+			unstreamed("listers-unstreamed-time", handleTime(objects), listers, harkListers),
+		},
+	}
+}
+
+// realSyncGroup has the time to the first sync on a real server, whose speed limits both
+// sides.
+func realSyncGroup(s Scale) Group {
+	pods := podsOnNodes(s.Pods / 5)
+	objects := fmt.Sprintf("%d pods from a real server", pods.Count)
+	streamed, unstreamed := syncTime(objects), syncTime(objects+", without streaming lists")
+
+	return Group{
+		Name:    "dropin-sync",
+		job:     client.Job{Set: pods},
+		measure: (*Runner).measureClusterInTurn,
+		rows: []row{
+			{name: "harkctrl-sync", value: streamed, peer: operator, ours: harkOperator},
+			{name: "listers-sync", value: streamed, peer: listers, ours: harkListers},
 			{
-				name:  "listers-unstreamed-time-" + size,
-				value: value{client.SyncTime, syncTime(pods).title + ", without streaming lists"},
-				peer:  listers.with("+unstreamed"), ours: harkListers.with("+unstreamed"),
+				name: "listers-unstreamed-sync", value: unstreamed,
+				peer: listers.with("+unstreamed"), ours: harkListers.with("+unstreamed"),
 			},
 		},
 	}
@@ -104,6 +131,7 @@ func listsGroup(size string, pods int) Group {
 func customCPUGroup(s Scale) Group {
 	apps := input.Set{Kind: input.Apps, Count: s.Pods / 4}
 	start := value{client.SyncCPU, fmt.Sprintf("CPU per custom resource at the start, with %d", apps.Count)}
+	synced := syncTime(fmt.Sprintf("%d custom resources", apps.Count))
 	update := value{
 		client.UpdateCPU,
 		fmt.Sprintf("CPU per update of a custom resource, at %d a second", fastRate),
@@ -115,9 +143,34 @@ func customCPUGroup(s Scale) Group {
 		measure: (*Runner).measureReplay,
 		rows: []row{
 			{name: "custom-start", value: start, peer: operator, ours: harkOperator},
+			{name: "custom-sync", value: synced, peer: operator, ours: harkOperator},
 			{name: "custom-update-1000", value: update, peer: operator, ours: harkOperator},
 			{name: "dynamic-custom-start", value: start, peer: dynamic, ours: harkDynamic},
+			{name: "dynamic-custom-sync", value: synced, peer: dynamic, ours: harkDynamic},
 			{name: "dynamic-custom-update-1000", value: update, peer: dynamic, ours: harkDynamic},
+		},
+	}
+}
+
+// longTexts returns ConfigMaps that each hold one long text, and their description.
+func longTexts(s Scale) (set input.Set, objects string) {
+	set = input.Set{Kind: input.ConfigMaps, Count: s.Pods / 5, ExtraBytes: 50_000}
+	return set, fmt.Sprintf("%d ConfigMaps with 50 KB of text", set.Count)
+}
+
+// gzippedTextGroup has the start with long text, if the server compresses its responses.
+func gzippedTextGroup(s Scale) Group {
+	set, objects := longTexts(s)
+	start := value{client.SyncCPU, "CPU per object at the start, with " + objects}
+
+	return Group{
+		Name:    "cpu-text-gzip",
+		job:     client.Job{Set: set},
+		measure: (*Runner).measureReplay,
+		rows: []row{
+			{name: "configmaps-start-gzip", value: start, peer: operator, ours: harkOperator},
+			{name: "listers-text-start-gzip", value: start, peer: stock, ours: harkStock},
+			{name: "listers-text-sync-gzip", value: syncTime(objects), peer: stock, ours: harkStock},
 		},
 	}
 }
@@ -125,8 +178,7 @@ func customCPUGroup(s Scale) Group {
 // textGroup shows what the compression of text costs and saves. The responses are not
 // compressed, because gzip would cost both sides more than all the rest.
 func textGroup(s Scale) Group {
-	set := input.Set{Kind: input.ConfigMaps, Count: s.Pods / 5, ExtraBytes: 50_000}
-	objects := fmt.Sprintf("%d ConfigMaps with 50 KB of text", set.Count)
+	set, objects := longTexts(s)
 	start := value{client.SyncCPU, "CPU per object at a start without gzip, with " + objects}
 	heap := value{client.Heap, "Heap per object, with " + objects}
 	uncompressed := func(name string, v value, peer, ours side) row {
@@ -140,6 +192,7 @@ func textGroup(s Scale) Group {
 		rows: []row{
 			uncompressed("configmaps-start", start, operator, harkOperator),
 			uncompressed("configmaps-heap", heap, operator, harkOperator),
+			uncompressed("listers-text-sync", syncTime(objects+", without gzip"), stock, harkStock),
 			uncompressed("text-sync-cpu", start, stock, hark),
 			uncompressed("text-heap", heap, stock, hark),
 		},
@@ -153,7 +206,6 @@ func listedTextGroup(s Scale) Group {
 	objects := fmt.Sprintf("%d ConfigMaps with 5 KB of text", set.Count)
 	heap := value{client.ReadHeap, "Heap while the program keeps listing " + objects}
 	list := value{client.ListCPU, "CPU for each of those lists of " + objects}
-	harkStock := side{stock.name + "+hark", harkListers.title}
 
 	return Group{
 		Name:    "cpu-listed-text",

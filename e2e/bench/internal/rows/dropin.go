@@ -42,6 +42,7 @@ func dropinGroup(s Scale) Group {
 		client.LabelCPU,
 		fmt.Sprintf("CPU to list a few of %d pods by label, in all namespaces", pods.Count),
 	}
+	byIndexer := value{client.IndexerCPU, label.title + ", with `clientgo.List`"}
 	list := value{client.ListCPU, fmt.Sprintf("CPU to list all %d pods", pods.Count)}
 
 	return Group{
@@ -63,6 +64,7 @@ func dropinGroup(s Scale) Group {
 			{name: "harkctrl-no-copy", value: noCopy, peer: operator, ours: harkOperator},
 			{name: "harkctrl-limit", value: limit, peer: operator, ours: harkOperator},
 			{name: "harkctrl-label", value: label, peer: operator, ours: harkOperator},
+			{name: "harkctrl-indexer", value: byIndexer, peer: harkListers, ours: harkOperator, noPeer: true},
 			{name: "harkctrl-list", value: list, peer: operator, ours: harkOperator},
 
 			{

@@ -18,6 +18,7 @@ import (
 // explains. "The wrapper" in a title is that of harkctrl.Wrap.
 var (
 	stock        = side{"client-go", "client-go"}
+	harkStock    = side{"client-go+hark", "`clientgo`"}
 	stripped     = side{"client-go+strip", "client-go without managedFields"}
 	slimmed      = side{"client-go+slim", "client-go with a transform to six fields"}
 	listers      = side{"client-go+strip+index", "client-go"}
@@ -43,8 +44,9 @@ func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
-		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), textGroup(s), listedTextGroup(s),
-		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2),
+		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s),
+		textGroup(s), gzippedTextGroup(s), listedTextGroup(s),
+		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2), realSyncGroup(s),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),

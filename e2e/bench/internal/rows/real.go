@@ -63,6 +63,30 @@ func StartRealCluster(
 func (r *Runner) measureCluster(
 	ctx context.Context, sides []string, job client.Job,
 ) (samples, error) {
+	return r.measureInCluster(ctx, sides, job, r.runRoundsTogether)
+}
+
+// measureClusterInTurn is like measureCluster, but runs one side at a time. The job must
+// not change any objects.
+func (r *Runner) measureClusterInTurn(
+	ctx context.Context, sides []string, job client.Job,
+) (samples, error) {
+	inTurn := func(
+		ctx context.Context, sides []string, job client.Job, _ func(apiserver.Step) error,
+	) (samples, error) {
+		return r.runAlternatingRounds(ctx, sides, job)
+	}
+	return r.measureInCluster(ctx, sides, job, inTurn)
+}
+
+// roundsFunc runs the rounds of a job. play makes the changes of one step.
+type roundsFunc func(
+	ctx context.Context, sides []string, job client.Job, play func(apiserver.Step) error,
+) (samples, error)
+
+func (r *Runner) measureInCluster(
+	ctx context.Context, sides []string, job client.Job, runRounds roundsFunc,
+) (samples, error) {
 	// A group that hangs must end, so that the other groups are still measured.
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Minute)
 	defer cancel()
@@ -107,7 +131,7 @@ func (r *Runner) measureCluster(
 	job.Last = watch.Key(runtimeclient.ObjectKeyFromObject(objects[len(objects)-1]))
 
 	steps := 0
-	return r.runRoundsTogether(ctx, sides, job, func(step apiserver.Step) error {
+	return runRounds(ctx, sides, job, func(step apiserver.Step) error {
 		steps++
 		return updateObjects(ctx, api, objects, step.Count, steps)
 	})
