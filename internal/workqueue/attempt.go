@@ -83,7 +83,7 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	if e := q.entries[item]; e != nil {
 		a.Class = e.history.class
 		a.Lane = e.history.laneName
-		a.Waited = e.history.waited
+		a.Waited = e.history.run.waited
 		a.Tries += e.failureToContinue().last.Tries
 		a.Loop = q.loopOf(e)
 	}
@@ -107,11 +107,11 @@ func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
 	h := e.history
 	return Attempt[T]{
 		Item:     item,
-		Started:  q.toTime(h.started),
+		Started:  q.toTime(h.run.started),
 		Class:    h.class,
-		Priority: h.lastPriority,
+		Priority: h.run.priority,
 		Lane:     h.laneName,
-		Waited:   h.waited,
+		Waited:   h.run.waited,
 		Loop:     q.loopOf(e),
 	}, true
 }

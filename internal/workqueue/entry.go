@@ -137,87 +137,6 @@ const (
 	queued
 )
 
-// history holds what Options.Fair, Options.Pace and snapshots need to know
-// about an item. A queue that keeps no times does without it: see Queue.timed.
-type history[T comparable] struct {
-	// laneName names the group with which the item shares the workers' time. It
-	// is the result of Options.Lane, or the last AddOptions.Lane.
-	laneName string
-
-	// batch is the AddOptions.Batch of the pending delivery, or "".
-	batch string
-
-	// priority is the highest AddOptions.Priority of the pending delivery, or 0.
-	priority int
-
-	// lane is set while the entry is in a lane of a fair readyQueue. It stays set
-	// from Get to Done, so that Done can charge that lane for the run.
-	lane *lane[T]
-
-	// charged is the worker time that Get has charged to lane in advance.
-	charged time.Duration
-
-	// leadResets is the value of readyQueue.leadResets at the last Get.
-	leadResets uint64
-
-	// These fields describe the delivery that Get has last handed out.
-	started      instant       // when it was handed out
-	waited       time.Duration // how long it had been queued by then
-	class        Class
-	lastPriority int
-
-	// ended is when Done was last called, or 0 before the first call.
-	ended instant
-
-	// changed is the start of the item's followUpWindow. It is set when a change
-	// is added, and again when the run for that change ends. It is 0 if no change
-	// was added since the entry was created.
-	changed instant
-
-	// runsChange is set from Get to Done if a change has asked for the run, and
-	// not only a retry or a delay.
-	runsChange bool
-
-	// cause is what has asked for the current run, or else for the last one.
-	cause cause
-
-	// wokeDuringRest is set if an own change has requested the pending delivery
-	// within Pace.Rest after the last run.
-	wokeDuringRest bool
-
-	// loopRuns counts the runs in a row, including the current one, that were
-	// requested only by own changes within Pace.Rest after the run before.
-	// loopSince is the start of the first of these runs, and is valid while
-	// loopRuns is positive.
-	loopRuns  int
-	loopSince instant
-}
-
-// recordStart saves what a run needs to know about its delivery, and counts the
-// run for the Pace. Get calls it before it clears the delivery.
-func (e *entry[T]) recordStart(now instant) {
-	e.previousOwnAuthor = e.ownAuthor
-
-	h := e.history
-	if h == nil {
-		return
-	}
-	h.started = now
-	h.waited = now - e.due
-	h.class = e.next.class
-	h.lastPriority = h.priority
-	h.runsChange = e.next.wantedNow && e.next.class != Routine
-	h.cause = e.next.cause
-	e.countRun(now)
-}
-
-// recordEnd records a call of Done.
-func (h *history[T]) recordEnd(now instant) {
-	h.ended = now
-	h.changed = h.followUpStart(now)
-	h.runsChange = false
-}
-
 // newEntry adds an entry. The caller makes it pending.
 func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
 	e := q.spare
@@ -259,7 +178,7 @@ func (e *entry[T]) reset() {
 	*e = entry[T]{details: e.details}
 	*e.details = details[T]{history: e.history}
 	if e.history != nil {
-		*e.history = history[T]{}
+		e.history.reset()
 	}
 }
 

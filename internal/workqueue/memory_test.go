@@ -1,6 +1,8 @@
 package workqueue_test
 
 import (
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/gocampus/hark/internal/testing/heaptest"
@@ -29,4 +31,25 @@ func TestQueue_freesTheMemoryOfABacklog(t *testing.T) {
 	if q.Len() != 1 {
 		t.Errorf("Len = %d after adding the last item again; want 1", q.Len())
 	}
+}
+
+// A controller's queue holds every object at the start, which is the peak of its memory.
+func TestQueue_keepsAFairBacklogSmall(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	const backlog, maxBytes = 100_000, 280
+	type key struct{ namespace, name string }
+	items := make([]key, backlog)
+	for n := range items {
+		items[n] = key{"default", strconv.Itoa(n)}
+	}
+
+	q := workqueue.New(workqueue.Options[key]{Fair: true})
+	empty := heaptest.Live()
+	for _, item := range items {
+		q.Add(item)
+	}
+	if perItem := (heaptest.Live() - empty) / backlog; perItem > maxBytes || q.Len() != len(items) {
+		t.Errorf("each of %d items takes %d bytes; want at most %d", q.Len(), perItem, maxBytes)
+	}
+	runtime.KeepAlive(items)
 }

@@ -274,8 +274,9 @@ func (r *readyQueue[T]) pop(now instant) *entry[T] {
 	c.virtualTime = max(c.virtualTime, l.used)
 
 	e := l.entries.first()
-	e.history.charged = r.chargeInAdvance(l, now)
-	e.history.leadResets = r.leadResets
+	e.history.ensureRun()
+	e.history.run.charged = r.chargeInAdvance(l, now)
+	e.history.run.leadResets = r.leadResets
 
 	e.link.remove()
 	r.leaveLane(e)
@@ -342,8 +343,8 @@ func (r *readyQueue[T]) settle(h *history[T], duration time.Duration, now instan
 	l.meanDuration = movingAverage(l.meanDuration, duration)
 
 	// Correct the charge of the class, and then that of the lane.
-	correction := duration - h.charged
-	if h.leadResets == r.leadResets {
+	correction := duration - h.run.charged
+	if h.run.leadResets == r.leadResets {
 		r.changeLead += leadOf(l.class, correction)
 	}
 	c := r.classQueue(l.class)

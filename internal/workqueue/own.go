@@ -94,7 +94,7 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 	if h == nil || !q.isResting(h, now) {
 		return 0
 	}
-	restEnd := h.ended + q.options.Pace.Rest
+	restEnd := h.lastEnd() + q.options.Pace.Rest
 
 	// A run that another writer has caused is no part of a loop.
 	if e.next.cause == otherChange {
@@ -111,7 +111,7 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 	if e.next.cause == noChange {
 		h.wokeDuringRest = true
 	}
-	isThrottled := h.wokeDuringRest && h.loopRuns >= q.options.Pace.Burst
+	isThrottled := h.wokeDuringRest && h.run.loopRuns >= q.options.Pace.Burst
 	if !isThrottled {
 		return 0
 	}
@@ -125,7 +125,7 @@ func (q *Queue[T]) updatePace(e *entry[T], now instant) instant {
 
 // isResting reports whether an item's last run ended less than Pace.Rest ago.
 func (q *Queue[T]) isResting(h *history[T], now instant) bool {
-	return h.ended > 0 && q.options.Pace.Rest > 0 && now < h.ended+q.options.Pace.Rest
+	return h.lastEnd() > 0 && q.options.Pace.Rest > 0 && now < h.lastEnd()+q.options.Pace.Rest
 }
 
 // nextContinuesLoop reports whether the Pace counts the pending delivery. The
@@ -134,17 +134,17 @@ func (e *entry[T]) nextContinuesLoop() bool {
 	return e.history.wokeDuringRest && e.next.cause == ownChange
 }
 
-// countRun updates history.loopRuns for the pending delivery, which Get is
+// countRun updates run.loopRuns for the pending delivery, which Get is
 // handing out now. A run that does not continue the loop resets the count.
 func (e *entry[T]) countRun(now instant) {
-	h := e.history
+	r := e.history.run
 	if !e.nextContinuesLoop() {
-		h.loopRuns = 0
+		r.loopRuns = 0
 		return
 	}
 
-	if h.loopRuns == 0 {
-		h.loopSince = now
+	if r.loopRuns == 0 {
+		r.loopSince = now
 	}
-	h.loopRuns++
+	r.loopRuns++
 }

@@ -133,7 +133,7 @@ func (q *Queue[T]) keepTimes() {
 	q.spare = nil
 	for _, e := range q.entries {
 		q.ensureDetails(e)
-		e.history = &history[T]{}
+		e.history = &history[T]{run: new(run)} // the item may be running
 		if e.next.state == queued {
 			e.due = q.now()
 		}
@@ -306,7 +306,7 @@ func (q *Queue[T]) Done(item T) {
 
 	// Charge the item's lane for the time that the run has taken: see order.go.
 	if h := e.history; h != nil {
-		q.queued.settle(h, now-h.started, now)
+		q.queued.settle(h, now-h.run.started, now)
 		h.recordEnd(now)
 	}
 

@@ -265,7 +265,7 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 		s.Queued = q.toTime(e.due)
 	}
 	if e.processing {
-		s.Started = q.toTime(h.started)
+		s.Started = q.toTime(h.run.started)
 	}
 	if e.next.state == none {
 		s.Class = h.class
@@ -276,14 +276,14 @@ func (q *Queue[T]) snapshotEntry(e *entry[T]) Entry[T] {
 // loopOf returns the Loop that the current or the next run of an entry belongs
 // to, or the zero Loop. The entry must have a history.
 func (q *Queue[T]) loopOf(e *entry[T]) Loop {
-	h := e.history
+	r := e.history.run
 	pace := q.options.Pace
-	continues := e.processing || e.nextContinuesLoop()
-	if h.loopRuns == 0 || !continues {
+	continues := e.processing || e.nextContinuesLoop() // either implies a run
+	if !continues || r.loopRuns == 0 {
 		return Loop{}
 	}
 
-	loop := Loop{Runs: h.loopRuns, Since: q.toTime(h.loopSince)}
+	loop := Loop{Runs: r.loopRuns, Since: q.toTime(r.loopSince)}
 	if loop.Runs > pace.Burst {
 		loop.Rest = pace.Rest
 	}

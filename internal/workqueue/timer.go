@@ -116,7 +116,7 @@ func (q *Queue[T]) nextTimerDue() instant {
 		// The oldest entry could be dropped after one Pace.Rest. Waiting twice
 		// as long lets one call of advance drop all entries of that period,
 		// where otherwise the timer would fire for each of them.
-		due = min(due, first.history.ended+2*q.options.Pace.Rest)
+		due = min(due, first.history.lastEnd()+2*q.options.Pace.Rest)
 	}
 
 	if due == never {

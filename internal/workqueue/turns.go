@@ -183,7 +183,7 @@ func (t *Turns[T]) Pop() T {
 
 func (t *Turns[T]) popEntry(now instant) T {
 	e := t.ready.pop(now)
-	e.history.started = now
+	e.history.run.started = now
 	t.running[e.item] = e
 
 	laneName := e.history.laneName
@@ -216,7 +216,7 @@ func (t *Turns[T]) Done(item T) {
 	delete(t.running, item)
 
 	now := time.Since(t.start)
-	t.ready.settle(e.history, now-e.history.started, now)
+	t.ready.settle(e.history, now-e.history.run.started, now)
 	e.reset()
 	t.spare = e
 
