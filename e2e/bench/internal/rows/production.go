@@ -127,15 +127,15 @@ func steadyGroup(s Scale) Group {
 
 // tunedPeakGroup repeats the peak of largeGroup with a memory limit on both sides,
 // and shows what that costs at the start. The peers' limits are about twice their
-// heap at rest, which is the least that client-go needs for a relist. That of clientgo
-// aims at a process of 256 MiB. That of harkctrl has to leave room for controller-runtime's
-// index, and for a queue that holds every pod at the start.
+// heap at rest, which is the least that client-go needs for a relist. Hark's limits aim at a
+// process of 256 MiB. That of harkctrl has to leave room for controller-runtime's index,
+// and for a queue that holds every pod at the start.
 func tunedPeakGroup(s Scale) Group {
 	large := largeGroup(s)
 	g := large.tuned("tuned-peak", listers.withMemoryLimit(3400), harkListers.withMemoryLimit(205),
 		"listers-large-rss", "listers-large-start")
 	queued := side{harkOperator.name + "+queue", "`harkctrl` and its queue"}
-	operators := large.tuned(g.Name, operator.withMemoryLimit(3600), queued.withMemoryLimit(240),
+	operators := large.tuned(g.Name, operator.withMemoryLimit(3600), queued.withMemoryLimit(216),
 		"harkctrl-large-rss", "harkctrl-large-start")
 	g.rows = append(g.rows, operators.rows...)
 	return g
