@@ -80,7 +80,7 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 	defer q.mu.Unlock()
 
 	a := Attempt[T]{Item: item, Started: time.Now(), Tries: 1}
-	if e := q.entries[item]; e != nil {
+	if e := q.entries.get(item); e != nil {
 		a.Class = e.history.class
 		a.Lane = e.history.laneName
 		a.Waited = e.history.run.waited
@@ -98,7 +98,7 @@ func (q *Queue[T]) Attempt(item T) (Attempt[T], bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	e := q.entries[item]
+	e := q.entries.get(item)
 	isProcessing := e != nil && e.processing
 	if !isProcessing || !q.timed {
 		return Attempt[T]{}, false

@@ -95,7 +95,7 @@
 //
 // Begin with queue.go, which contains Add, Get and Done. Then follow an item:
 //
-//	entry.go      what the queue remembers about it
+//	entry.go      what the queue remembers about it; also history.go and entries.go
 //	schedule.go   when it is due; own.go if it made the change itself
 //	timer.go      how it is queued when that time comes
 //	order.go      when it is its turn

@@ -1,9 +1,6 @@
 package workqueue
 
-import (
-	"maps"
-	"time"
-)
+import "time"
 
 // instant is a time on the monotonic clock, measured from Queue.start. The zero
 // value means that there is no such time.
@@ -154,8 +151,7 @@ func (q *Queue[T]) newEntry(item T, laneName string) *entry[T] {
 	if q.timed {
 		e.history.laneName = laneName
 	}
-	q.entries[item] = e
-	q.peak = max(q.peak, len(q.entries))
+	q.entries.add(e)
 	return e
 }
 
@@ -213,28 +209,8 @@ func (q *Queue[T]) retire(e *entry[T]) {
 func (q *Queue[T]) dropEntry(e *entry[T]) {
 	q.setFailure(e, nil)
 	e.link.remove()
-	delete(q.entries, e.item)
-	if q.peak >= shrinkFrom && len(q.entries) <= q.peak/shrinkRatio {
-		q.shrinkEntries()
-	}
+	q.entries.remove(e)
 
 	e.reset()
 	q.spare = e
-}
-
-// The map of entries is replaced if it once held at least shrinkFrom entries,
-// and their number has since fallen by a factor of shrinkRatio.
-const (
-	shrinkFrom  = 4096
-	shrinkRatio = 16
-)
-
-// shrinkEntries moves the entries to a new map, because a Go map never becomes
-// smaller. Otherwise the queue would keep the room for a controller's first
-// list, which has all keys.
-func (q *Queue[T]) shrinkEntries() {
-	smaller := make(map[T]*entry[T], len(q.entries))
-	maps.Copy(smaller, q.entries)
-	q.entries = smaller
-	q.peak = len(smaller)
 }

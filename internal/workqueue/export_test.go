@@ -5,7 +5,7 @@ package workqueue
 func (q *Queue[T]) Remembered() (items, lanes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.entries),
+	return q.entries.len(),
 		len(q.queued.routine.lanes) + len(q.queued.changes.lanes) + len(q.queued.urgent.lanes)
 }
 

@@ -135,7 +135,7 @@ func (q *Queue[T]) NumRequeues(item T) int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	if e := q.entries[item]; e != nil {
+	if e := q.entries.get(item); e != nil {
 		return e.failureToContinue().pauses
 	}
 	return 0
@@ -148,7 +148,7 @@ func (q *Queue[T]) Forget(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	e := q.entries[item]
+	e := q.entries.get(item)
 	if e == nil || e.failure == nil {
 		return
 	}
@@ -166,7 +166,7 @@ func (q *Queue[T]) lastFailure(item T) (Attempt[T], bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	e := q.entries[item]
+	e := q.entries.get(item)
 	if e == nil || !e.failure.hasAttempt() {
 		return Attempt[T]{}, false
 	}
@@ -184,7 +184,7 @@ func (q *Queue[T]) parkedAttempts() []Attempt[T] {
 	}
 
 	attempts := make([]Attempt[T], 0, q.stats.Parked)
-	for _, e := range q.entries {
+	for e := range q.entries.all {
 		if e.isParked() {
 			attempts = append(attempts, e.failure.last)
 		}

@@ -36,7 +36,7 @@ func TestQueue_freesTheMemoryOfABacklog(t *testing.T) {
 // A controller's queue holds every object at the start, which is the peak of its memory.
 func TestQueue_keepsAFairBacklogSmall(t *testing.T) {
 	heaptest.SkipIfRace(t)
-	const backlog, maxBytes = 100_000, 280
+	const backlog, maxBytes = 100_000, 240
 	type key struct{ namespace, name string }
 	items := make([]key, backlog)
 	for n := range items {

@@ -37,7 +37,7 @@ type Queue[T comparable] struct {
 	// entries holds each item that the queue remembers: those that are pending
 	// or being processed, those in the lists resting and failed, and those that
 	// a Pool has parked, which means that it no longer retries them.
-	entries map[T]*entry[T]
+	entries entrySet[T]
 
 	// spare is the entry that was dropped last, or nil. newEntry reuses it, so items
 	// that come one by one cause no garbage. It has a history if timed is set.
@@ -45,10 +45,6 @@ type Queue[T comparable] struct {
 
 	// noDetails is shared by the entries that need no details. It is always zero.
 	noDetails details[T]
-
-	// peak is the largest length of entries since that map was made. dropEntry
-	// uses it to decide when to shrink the map.
-	peak int
 
 	// delayed holds the entries whose delivery is delayed, also those that are
 	// being processed. It is empty once closed is set.
@@ -110,7 +106,6 @@ func New[T comparable](o Options[T]) *Queue[T] {
 		start:   time.Now().Add(-1),
 		seed:    maphash.MakeSeed(),
 		timed:   o.timed,
-		entries: map[T]*entry[T]{},
 	}
 
 	q.queued.fair = o.Fair
@@ -131,7 +126,7 @@ func (q *Queue[T]) keepTimes() {
 
 	q.timed = true
 	q.spare = nil
-	for _, e := range q.entries {
+	for e := range q.entries.all {
 		q.ensureDetails(e)
 		e.history = &history[T]{run: new(run)} // the item may be running
 		if e.next.state == queued {
@@ -165,7 +160,7 @@ func (q *Queue[T]) AddWith(item T, o AddOptions) {
 	}
 
 	now := q.advance()
-	e := q.entries[item]
+	e := q.entries.get(item)
 	if e == nil {
 		e = q.newEntry(item, laneName)
 	}
@@ -206,7 +201,7 @@ func (q *Queue[T]) Remove(item T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	e := q.entries[item]
+	e := q.entries.get(item)
 	if e == nil {
 		return
 	}
@@ -298,7 +293,7 @@ func (q *Queue[T]) Done(item T) {
 	// Delayed items that are already due go ahead of this one, if it is queued
 	// again.
 	now := q.advance()
-	e := q.entries[item]
+	e := q.entries.get(item)
 	if e == nil || !e.processing {
 		q.stats.Misused++
 		return
