@@ -249,7 +249,10 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 	if i.hasSecrets() || namesSecretKind(value) {
 		encoded.MarkSecret()
 	}
-	if isText {
+	switch {
+	case isText && i.Kind().GVK.GroupKind() == configMapKind:
+		encoded.MarkConfigMap()
+	case isText:
 		encoded.MarkText()
 	}
 	object := e.compactor.Compact(encoded, stored)
@@ -306,7 +309,10 @@ func (i *SharedIndexInformer) logDecoded(reason string) {
 	}
 }
 
-var secretKind = schema.GroupKind{Kind: "Secret"}
+var (
+	secretKind    = schema.GroupKind{Kind: "Secret"}
+	configMapKind = schema.GroupKind{Kind: "ConfigMap"}
+)
 
 // hasSecrets reports whether the informer is known to be for Secrets. If the
 // example is unstructured or metadata and names no kind, that becomes known

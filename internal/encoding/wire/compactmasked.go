@@ -120,6 +120,7 @@ func (o *Object) withoutValues() *Object {
 		deleting:     o.deleting,
 		secret:       o.secret,
 		text:         o.text,
+		configMap:    o.configMap,
 		masked:       o.masked,
 	}
 }

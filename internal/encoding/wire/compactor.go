@@ -54,9 +54,9 @@ const (
 	// is more than etcd accepts by default.
 	maxCompact = 4 << 20
 
-	// The sizes from which text and a Secret are mostly a payload: see isMostlyPayload.
-	longText   = 8 << 10
-	longSecret = 2 << 10
+	// The sizes from which an object is mostly a payload: see isMostlyPayload.
+	longPayload = 2 << 10 // for a ConfigMap or a Secret
+	longText    = 8 << 10 // for other text
 
 	// Such an object is tried as a patch of another one only if the distance of their
 	// sketches is at most maxPayloadDistance. That is the case if they have about two
@@ -68,8 +68,8 @@ const (
 // fields of a pod, that is either nearly the same as another object's, or unrelated.
 func (o *Object) isMostlyPayload() bool {
 	isLongText := o.text && o.Size() >= longText
-	isLongSecret := o.secret && o.Size() >= longSecret
-	return isLongText || isLongSecret
+	isLongData := (o.configMap || o.secret) && o.Size() >= longPayload
+	return isLongText || isLongData
 }
 
 // Compact returns an object that is equal to o and is not borrowed from a

@@ -92,3 +92,37 @@ func TestPinSharedBytes_isSafeBesideReads(t *testing.T) {
 	}
 	running.Wait()
 }
+
+func TestCompactor_patchesAConfigMapOnlyAgainstANearCopy(t *testing.T) {
+	// Each text has about 4 KB. A third of those in overlapping is the same.
+	const lines = 360
+	first := settings(1, lines)
+	overlapping := first[:len(first)/3] + settings(2, lines*2/3)
+
+	for _, test := range []struct {
+		name, text string
+		mark       func(*Object)
+		hasBase    bool
+	}{
+		{"a near copy", first + "one: more\n", (*Object).MarkConfigMap, true},
+		{"an unrelated text", settings(2, lines), (*Object).MarkConfigMap, false},
+		{"an overlapping text of another kind", overlapping, (*Object).MarkText, true},
+		{"an overlapping text", overlapping, (*Object).MarkConfigMap, false},
+	} {
+		c := new(Compactor)
+		var stored []*Object
+		for n, text := range []string{first, test.text} {
+			m := configMap(fmt.Sprint("text-", n))
+			m.Data = map[string]string{"text": text}
+			o := objectOf(t, Protobuf, encoded(t, Protobuf, m))
+			test.mark(o)
+			stored = append(stored, c.keep(o))
+			expectSame(t, stored[n], o)
+		}
+
+		if second := stored[1]; (second.base == stored[0]) != test.hasBase {
+			t.Errorf("%s: %d of %d bytes are stored, with the base %v",
+				test.name, second.StoredSize(), second.Size(), second.base)
+		}
+	}
+}

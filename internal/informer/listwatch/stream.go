@@ -112,7 +112,7 @@ func (s *Source) acceptObject(object *wire.Object) (*wire.Object, error) {
 		object.MarkSecret()
 	}
 	if s.readsConfigMaps {
-		object.MarkText()
+		object.MarkConfigMap()
 	}
 	return s.ApplyView(object), nil
 }
