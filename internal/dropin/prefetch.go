@@ -12,12 +12,16 @@ import (
 	"github.com/gocampus/hark/internal/support/chans"
 )
 
-// client-go decodes a list on several cores. To sync no later, an informer divides the
-// work on a lent list into three stages, which run side by side on batches of objects:
+// From 0.38 on, client-go decodes a streaming list on several cores. To sync no later, an
+// informer divides the work on a lent list into three stages, which run side by side on
+// batches of objects:
 //
 //	one goroutine         reads the body, which includes gzip, and fills the batches
 //	one for each batch    decodes its objects
 //	the reflector         transforms, compacts and indexes them, in the server's order
+//
+// If the type has a decoder of the program's own, the first stage decodes too, so that no
+// two calls of it overlap.
 //
 // A batch waits until it is full. That delays nothing, because nobody sees an object
 // before its list has ended. The events of a watch never wait: they are read and decoded
@@ -57,7 +61,9 @@ type batch struct {
 type frameReader struct {
 	body   io.Closer
 	read   func() frame // reads body; its Object is valid until the next call
-	decode func(*frame) // sets received; it must be safe for concurrent use
+	decode func(*frame) // sets received
+
+	isSerial bool // decode is not safe for concurrent use
 
 	// batches is set from prefetch until next returns the first frame that is not an item.
 	// During that time, only the goroutine of prefetch may call read.
@@ -94,7 +100,11 @@ func (r *frameReader) prefetch(ctx context.Context) {
 		for hasMore := true; hasMore; {
 			b := ahead.unused()
 			hasMore = b.fill(r.read)
-			r.running.Go(func() { b.decodeAll(r.decode) })
+			if r.isSerial {
+				b.decodeAll(r.decode)
+			} else {
+				r.running.Go(func() { b.decodeAll(r.decode) })
+			}
 
 			select {
 			case ahead.filled <- b:

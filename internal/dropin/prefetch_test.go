@@ -1,22 +1,29 @@
 package dropin_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/rig"
+	"github.com/gocampus/hark/kube"
 )
 
 // preloadLongList gives the server enough ConfigMaps for many batches, and returns their
@@ -159,6 +166,50 @@ func TestPrefetch_readsOnlyALittleAheadOfASlowTransform(t *testing.T) {
 			began := time.Now()
 			stop()
 			contract.Expect(t, "1s", time.Since(began))
+		})
+	}
+}
+
+// selfDecoding is a ConfigMap in a type of the program's own.
+type selfDecoding struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata"`
+
+	Data map[string]*slowText `json:"data"`
+}
+
+func (s *selfDecoding) DeepCopyObject() runtime.Object { return new(*s) }
+
+type slowText string
+
+// decodingSlowText is held by a running UnmarshalJSON.
+var decodingSlowText sync.Mutex
+
+func (*slowText) UnmarshalJSON([]byte) error {
+	if !decodingSlowText.TryLock() {
+		return errors.New("two calls overlap")
+	}
+	defer decodingSlowText.Unlock()
+	time.Sleep(time.Millisecond)
+	return nil
+}
+
+// Such a method may use a cache without a lock, which works on client-go 0.37.
+func TestPrefetch_callsTheProgramsOwnDecoderOneAtATime(t *testing.T) {
+	for _, b := range contract.Wrapped {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, contract.Hark)
+			names := preloadLongList(w)
+			w.Connect(withContentType(w.Config, runtime.ContentTypeJSON))
+
+			informer := dropin.New(dropin.Direct{
+				ListerWatcherWithContext: cache.NewListWatchFromClient(
+					w.Client.CoreV1().RESTClient(), "configmaps", "", fields.Everything()),
+				Kind: kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
+			}, &selfDecoding{}, 0, nil)
+			go informer.RunWithContext(t.Context())
+			rig.Settle(time.Second)
+			contract.Expect(t, fmt.Sprint(len(names)), len(informer.GetStore().ListKeys()))
 		})
 	}
 }

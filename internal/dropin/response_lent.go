@@ -69,7 +69,7 @@ type encodedItems struct {
 func (s *source) readList(ctx context.Context, body *lentBody) *encodedItems {
 	l := &encodedItems{source: s}
 	l.reader = wire.NewListReader(body, body.encoding, s.readerOptions())
-	l.frames = frameReader{body: body, read: l.read, decode: l.decode}
+	l.frames = frameReader{body: body, read: l.read, decode: l.decode, isSerial: s.hasOwnDecoder}
 	l.frames.prefetch(ctx)
 	return l
 }
@@ -142,7 +142,7 @@ func (s *source) readWatch(
 	options.Kind, e.isKindGuessed = s.expectedKind()
 	e.reader = wire.NewWatchReader(body, body.encoding, options)
 
-	e.frames = frameReader{body: body, read: e.read, decode: e.decode}
+	e.frames = frameReader{body: body, read: e.read, decode: e.decode, isSerial: s.hasOwnDecoder}
 	if isList {
 		e.frames.prefetch(ctx)
 	}
