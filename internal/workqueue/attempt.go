@@ -81,6 +81,8 @@ func (q *Queue[T]) newAttempt(item T) Attempt[T] {
 
 	a := Attempt[T]{Item: item, Started: time.Now(), Tries: 1}
 	if e := q.entries.get(item); e != nil {
+		// After a stray call of Done, this may be a new entry that has never run.
+		e.history.ensureRun()
 		a.Class = e.history.class
 		a.Lane = e.history.laneName
 		a.Waited = e.history.run.waited

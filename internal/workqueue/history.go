@@ -28,7 +28,7 @@ type history[T comparable] struct {
 	// not only a retry or a delay.
 	runsChange bool
 
-	// cause is what has asked for the current run, or else for the last one.
+	// cause is the reason for the current run, or else for the last one.
 	cause cause
 
 	// wokeDuringRest is set if an own change has requested the pending delivery
@@ -38,8 +38,8 @@ type history[T comparable] struct {
 	// class is that of the delivery that Get has last handed out.
 	class Class
 
-	// run is nil or empty until the item is first handed out. Most items of a large
-	// backlog never have been, and do without a quarter of their memory.
+	// run is nil or empty until the item is first handed out. That saves a quarter of an
+	// entry's memory for the items of a large backlog, which have not run yet.
 	run *run
 }
 
