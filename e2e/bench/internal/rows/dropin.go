@@ -27,6 +27,7 @@ func dropinGroup(s Scale) Group {
 		"Heap if three handlers keep all pods, and a lister lists them",
 	}
 	listedHeap := value{client.UpdatedHeap, "Heap while reconciles keep listing all pods"}
+
 	start := value{client.SyncCPU, "CPU per pod at the start"}
 	update := value{client.UpdateCPU, "CPU per pod update"}
 	siblings := value{
