@@ -31,13 +31,14 @@ import (
 //  3. compactor shrinks these bytes.
 //
 // Encoding requires the lock SharedIndexInformer.transforming. Readers do not
-// take that lock: they use only plan and codec, to decode.
+// take that lock: they use only plan and codec, to decode. prepare needs no lock
+// either, because Compactor.Prepare is safe for concurrent use.
 type encoder struct {
 	valueType reflect.Type   // the example's type; values of other types stay decoded
 	plan      *protobuf.Plan // nil unless the store may keep protobuf
 	codec     *flat.Codec    // nil if all values stay decoded
 	cutter    wire.Cutter
-	compactor wire.Compactor
+	compactor *wire.Compactor
 
 	// hasKeptDecoded is set by logDecoded, once a value has stayed decoded.
 	hasKeptDecoded *atomic.Bool
@@ -45,7 +46,11 @@ type encoder struct {
 
 // newEncoder returns an encoder for values of the example's type.
 func newEncoder(example runtime.Object) encoder {
-	e := encoder{valueType: reflect.TypeOf(example), hasKeptDecoded: new(atomic.Bool)}
+	e := encoder{
+		valueType:      reflect.TypeOf(example),
+		compactor:      new(wire.Compactor),
+		hasKeptDecoded: new(atomic.Bool),
+	}
 	if _, hasMetadata := example.(metav1.Object); !hasMetadata || e.valueType.Kind() != reflect.Pointer {
 		return e
 	}
@@ -140,9 +145,8 @@ func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire
 	}
 
 	value := received.value
-	isText := func(encoded *wire.Object) bool { return received.longText > encoded.Size()/2 }
 	if value == nil && received.encoded != nil { // see source.checkOnly
-		return i.compact(received.encoded, nil, isText(received.encoded)), nil
+		return i.compact(received.encoded, nil, received.isText(received.encoded), received.prepared), nil
 	}
 
 	sent, err := meta.Accessor(value)
@@ -170,7 +174,7 @@ func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire
 	// it.
 	i.mutations.AddObject(value)
 	if encoded := i.wireFormOf(value, received); encoded != nil {
-		return i.compact(encoded, value, isText(encoded)), nil
+		return i.compact(encoded, value, received.isText(encoded), received.prepared), nil
 	}
 
 	header := flat.HeaderOf(result)
@@ -228,13 +232,15 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 		i.logDecoded("its DeepCopyObject makes no exact copy")
 		return flat.Wrap(header, value)
 	}
-	return i.compact(encoded, value, isText)
+	return i.compact(encoded, value, isText, nil)
 }
 
 // compact returns the object that the store keeps for encoded, the bytes of value.
 // value is nil if they have not been decoded. isText says that they consist mostly of
-// text. The caller holds i.transforming.
-func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bool) *wire.Object {
+// text. prepared may be nil. The caller holds i.transforming.
+func (i *SharedIndexInformer) compact(
+	encoded *wire.Object, value any, isText bool, prepared *wire.Prepared,
+) *wire.Object {
 	e := &i.encoder
 
 	// An unchanged object, as in a relist, needs no second copy.
@@ -243,19 +249,8 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 		return stored
 	}
 
-	// The compactor lets objects share equal bytes, and compresses text, but does
-	// not know what the bytes mean. So mark Secrets, which must not share bytes
-	// with objects of other namespaces, and objects that are worth compressing.
-	if i.hasSecrets() || namesSecretKind(value) {
-		encoded.MarkSecret()
-	}
-	switch {
-	case isText && i.Kind().GVK.GroupKind() == configMapKind:
-		encoded.MarkConfigMap()
-	case isText:
-		encoded.MarkText()
-	}
-	object := e.compactor.Compact(encoded, stored)
+	i.mark(encoded, value, isText)
+	object := e.compactor.CompactPrepared(encoded, stored, prepared)
 	if value == nil {
 		return object
 	}
@@ -276,6 +271,33 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 	}
 	goruntime.KeepAlive(value)
 	return object
+}
+
+// mark tells the compactor what the bytes of value mean. It marks Secrets, which must not
+// share bytes with objects of other namespaces, and objects that are worth compressing.
+func (i *SharedIndexInformer) mark(encoded *wire.Object, value any, isText bool) {
+	if i.hasSecrets() || namesSecretKind(value) {
+		encoded.MarkSecret()
+	}
+	switch {
+	case isText && i.Kind().GVK.GroupKind() == configMapKind:
+		encoded.MarkConfigMap()
+	case isText:
+		encoded.MarkText()
+	}
+}
+
+// prepare begins to compact an item of the first list, on a goroutine of frameReader. It
+// does nothing if the transform may change the item, because other bytes may be stored then.
+func (i *SharedIndexInformer) prepare(received *receivedObject) {
+	encoded := received.encoded
+	isStoredAsItIs := encoded != nil && received.err == nil && i.transformEffect != mayChangeAnything
+	if !isStoredAsItIs || !received.isText(encoded) || i.shard != nil || i.HasSynced() {
+		return
+	}
+
+	i.mark(encoded, received.value, true)
+	received.prepared = i.encoder.compactor.Prepare(encoded)
 }
 
 // flatten returns the flat form of a value, or nil if it has none. isText

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -62,6 +63,55 @@ func TestPrefetch_keepsTheContentOfObjectsThatAreOnlyChecked(t *testing.T) {
 		w.Start()
 		expectLongList(w, names)
 	})
+}
+
+// Unrelated texts are compressed ahead, so many batches do that at once. Some of them turn
+// out to be copies, and a transform may change the bytes afterwards.
+func TestPrefetch_keepsTheContentOfTextsThatAreCompressedAhead(t *testing.T) {
+	unrelated := func(n int) string {
+		random := rand.New(rand.NewPCG(uint64(n-n/20), 0))
+		var text strings.Builder
+		for range 400 {
+			fmt.Fprintf(&text, "setting: %d\n", random.Uint32())
+		}
+		return text.String()
+	}
+	addSuffix := func(object any) (any, error) {
+		// client-go may pass an object twice.
+		data := object.(*corev1.ConfigMap).Data
+		data["text"] = strings.TrimSuffix(data["text"], "end") + "end"
+		return object, nil
+	}
+	noValues := func(any) ([]string, error) { return nil, nil }
+
+	for name, c := range map[string]struct {
+		transform cache.TransformFunc
+		indexers  cache.Indexers
+		suffix    string
+	}{
+		"only checked": {},
+		"indexed":      {indexers: cache.Indexers{"none": noValues}},
+		"transformed":  {transform: addSuffix, suffix: "end"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+				const count = 200
+				for n := range count {
+					rig.Must(w, w.Server.Preload(rig.ConfigMap(fmt.Sprintf("map-%03d", n), "text", unrelated(n))))
+				}
+				rig.Must(w, w.Informer.SetTransform(c.transform))
+				rig.Must(w, w.Informer.AddIndexers(c.indexers))
+				w.Start()
+
+				for n := range count {
+					cached, err := w.Lister.ConfigMaps("default").Get(fmt.Sprintf("map-%03d", n))
+					if err != nil || cached.Data["text"] != unrelated(n)+c.suffix {
+						w.Fatalf("ConfigMap %d is missing or has other content: %v", n, err)
+					}
+				}
+			})
+		})
+	}
 }
 
 // The functions use no lock, so the race detector notices if their calls overlap.

@@ -23,6 +23,9 @@ type baseSearch struct {
 	// raw holds the object's bytes.
 	raw []byte
 
+	// prepared is the result of Compactor.Prepare for these bytes, or nil.
+	prepared *Prepared
+
 	// cost is the length of the best patch, plus the penalty that try may have
 	// added. It is valid only once try has accepted a patch.
 	cost int
@@ -102,6 +105,14 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 		s.accept(base)
 	}
 	return good
+}
+
+// sketch returns the sketch of the object.
+func (s *baseSearch) sketch() sketch {
+	if s.prepared != nil {
+		return s.prepared.sketch
+	}
+	return newSketch(s.object, s.raw)
 }
 
 // claimBase returns the base to try for a candidate, and records it in s.tried.
@@ -189,11 +200,14 @@ func (s *baseSearch) commit() {
 		base.usedByOthers = base.usedByOthers || base.Key() != o.Key()
 	}
 
-	data := s.raw
-	if o.patched {
-		data = s.best
+	switch {
+	case o.patched:
+		o.setStorage(s.pack(o, s.best))
+	case s.prepared != nil:
+		o.setStorage(s.prepared.unpatched)
+	default:
+		o.setStorage(s.pack(o, s.raw))
 	}
-	o.setStorage(s.pack(o, data))
 }
 
 // mayReferTo reports whether the object may share memory with base. If either

@@ -34,8 +34,10 @@ func (o *Object) sketchedSize() int {
 // MinHash. See Li, Owen and Zhang, "One Permutation Hashing", 2012.
 type sketch [4]uint64
 
-// newSketch returns the sketch of an object's bytes.
-func newSketch(raw []byte) (s sketch) {
+// newSketch returns the sketch of an object that has the bytes raw.
+func newSketch(o *Object, raw []byte) (s sketch) {
+	raw = raw[:min(len(raw), o.sketchedSize())]
+
 	// Hash every run of eight bytes into one of 256 buckets, and keep the
 	// largest hash in each. Similar objects agree in most buckets.
 	var largest [256]uint64

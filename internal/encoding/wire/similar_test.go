@@ -184,6 +184,28 @@ func TestCompactor_limitsTheMemoryOfReplacedBases(t *testing.T) {
 	}
 }
 
+// A few texts with a common head are copied to each namespace. An index that knows only the
+// last object with that head would store most of the copies again.
+func TestCompactor_findsCopiesOfTextsThatBeginAlike(t *testing.T) {
+	const texts, namespaces = 10, 20
+
+	c := new(Compactor)
+	var objects []*Object
+	for i := range texts * namespaces {
+		o := objectOf(t, Protobuf, encoded(t, Protobuf, &corev1.ConfigMap{
+			APIVersion: "v1", Kind: "ConfigMap",
+			ObjectMeta: oneOfMany("copy", i),
+			Data:       map[string]string{"text": text(1000, 15_000) + text(2000+i%texts, 30_000)},
+		}))
+		o.MarkConfigMap()
+		objects = append(objects, c.keep(o))
+	}
+
+	if kept, whole := keptBytes(objects); kept > 2*whole/namespaces {
+		t.Errorf("%d of %d bytes are kept", kept, whole)
+	}
+}
+
 func TestSketchIndex_keepsItsOrderIfNothingIsFound(t *testing.T) {
 	older := objectOf(t, Protobuf, encoded(t, Protobuf, rootCertificate(0)))
 	newer := objectOf(t, Protobuf, encoded(t, Protobuf, rootCertificate(1)))
