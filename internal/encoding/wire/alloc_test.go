@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"io"
 	"math"
+	"strings"
 	"testing"
+
+	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 
 func TestScan_doesNotAllocate(t *testing.T) {
@@ -106,4 +109,62 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestWatchReader_reusesItsBufferForLargeObjects(t *testing.T) {
+	heaptest.SkipIfRace(t) // a sync.Pool then drops items at random
+	const size, count = 300_000, 50
+
+	bothEncodings(t, func(t *testing.T, encoding Encoding) {
+		m := configMap("large")
+		m.Data = map[string]string{"text": strings.Repeat("x", size)}
+		event := watchStream(t, encoding, sent{"ADDED", m})
+
+		// No read spans two events, so the window is empty after each.
+		var events []io.Reader
+		for range count {
+			events = append(events, bytes.NewReader(event))
+		}
+		r := NewWatchReader(io.MultiReader(events...), encoding, Options{FreeIdleBuffer: true})
+
+		allocated := heaptest.Allocated(func() {
+			for range count {
+				next(t, r)
+			}
+		})
+		if allocated > count*size/2 {
+			t.Errorf("allocated %d bytes for %d objects of %d", allocated, count, size)
+		}
+	})
+}
+
+func TestCompactor_reusesItsBuffersForObjectsOfMixedSizes(t *testing.T) {
+	heaptest.SkipIfRace(t) // a sync.Pool then drops items at random
+	const size, count = 300_000, 50
+
+	large := configMapWith(t, 0, text(1, size))
+	small := configMapWith(t, 1, text(2, 500))
+	var c Compactor
+	stored := []*Object{c.keep(large), c.keep(small)}
+
+	allocated := heaptest.Allocated(func() {
+		for range count {
+			stored = append(stored, c.keep(large), c.keep(small), c.keep(small))
+		}
+	})
+	if allocated > count*size/2 {
+		t.Errorf("allocated %d bytes for %d objects, of which %d have %d", allocated, len(stored), count, size)
+	}
+}
+
+func TestScratch_isDroppedIfItStaysTooLarge(t *testing.T) {
+	huge := &scratch{window: make([]byte, 100, 4*maxReusedBuffer)}
+	for range maxOversizedUses {
+		if !huge.noteUse() {
+			t.Fatalf("dropped after %d uses", huge.oversizedUses)
+		}
+	}
+	if huge.noteUse() {
+		t.Error("still kept")
+	}
 }

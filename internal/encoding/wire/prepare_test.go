@@ -1,17 +1,10 @@
 package wire
 
-import (
-	"fmt"
-	"testing"
-)
+import "testing"
 
 // longConfigMap returns a marked ConfigMap. Those with the same content are near copies.
 func longConfigMap(t *testing.T, number int, content uint64) *Object {
-	m := configMap(fmt.Sprint("text-", number))
-	m.Data = map[string]string{"text": settings(content, 1000) + text(int(content), 2000)}
-	o := objectOf(t, Protobuf, encoded(t, Protobuf, m))
-	o.MarkConfigMap()
-	return o
+	return configMapWith(t, number, settings(content, 1000)+text(int(content), 2000))
 }
 
 func TestCompactPrepared_storesWhatCompactStores(t *testing.T) {

@@ -69,6 +69,17 @@ func oddOwnerlessPod(i int) protoMarshaler {
 	return pod
 }
 
+// configMapWith returns one of many ConfigMaps, marked as an informer would.
+func configMapWith(t *testing.T, i int, content string) *Object {
+	o := objectOf(t, Protobuf, encoded(t, Protobuf, &corev1.ConfigMap{
+		APIVersion: "v1", Kind: "ConfigMap",
+		ObjectMeta: oneOfMany("text", i),
+		Data:       map[string]string{"text": content},
+	}))
+	o.MarkConfigMap()
+	return o
+}
+
 func oneOfMany(name string, i int) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Name:            fmt.Sprint(name, "-", i),
@@ -192,17 +203,36 @@ func TestCompactor_findsCopiesOfTextsThatBeginAlike(t *testing.T) {
 	c := new(Compactor)
 	var objects []*Object
 	for i := range texts * namespaces {
-		o := objectOf(t, Protobuf, encoded(t, Protobuf, &corev1.ConfigMap{
-			APIVersion: "v1", Kind: "ConfigMap",
-			ObjectMeta: oneOfMany("copy", i),
-			Data:       map[string]string{"text": text(1000, 15_000) + text(2000+i%texts, 30_000)},
-		}))
-		o.MarkConfigMap()
-		objects = append(objects, c.keep(o))
+		objects = append(objects, c.keep(configMapWith(t, i, text(1000, 15_000)+text(2000+i%texts, 30_000))))
 	}
 
 	if kept, whole := keptBytes(objects); kept > 2*whole/namespaces {
 		t.Errorf("%d of %d bytes are kept", kept, whole)
+	}
+}
+
+// The search for small objects skips most sketches, but must not skip that of a copy. The more
+// the objects have in common, the less a copy stands out.
+func TestCompactor_findsCopiesAmongManySmallObjects(t *testing.T) {
+	const texts, size = 1000, 1500
+
+	for _, common := range []int{0, size / 2, size * 4 / 5} {
+		c := new(Compactor)
+		var objects []*Object
+		for i := range 2 * texts {
+			content := text(-1, common) + text(10_000+i%texts, size-common)
+			objects = append(objects, c.keep(configMapWith(t, i, content)))
+		}
+
+		missed := 0
+		for _, o := range objects[texts:] {
+			if o.StoredSize() > (size-common)/2 {
+				missed++
+			}
+		}
+		if missed > texts/20 {
+			t.Errorf("with %d bytes in common, %d of %d copies are stored again", common, missed, texts)
+		}
 	}
 }
 

@@ -107,16 +107,31 @@ type scratch struct {
 	best    []byte // the best patch so far
 	labels  []byte // the object's labels, as stringEntries
 	encoder patchEncoder
+
+	oversizedUses int // see maxOversizedUses
 }
 
 var scratchPool = sync.Pool{New: func() any { return new(scratch) }}
 
-// release returns s to the pool, unless its window is far larger than its last
-// use needed. Small objects would otherwise keep a huge buffer alive.
+// maxOversizedUses is how often in a row a scratch may be far larger than its use needs.
+// Without a limit, small objects would keep a huge buffer alive. With a low one, a list of
+// mixed sizes would allocate the buffers again for each large object.
+const maxOversizedUses = 256
+
+// release returns s to the pool, unless it has long been too large.
 func (s *scratch) release() {
-	if cap(s.window) <= max(maxReusedBuffer, 16*len(s.window)) {
+	if s.noteUse() {
 		scratchPool.Put(s)
 	}
+}
+
+// noteUse counts the use that has just ended, and returns whether s is worth keeping.
+func (s *scratch) noteUse() (isWorthKeeping bool) {
+	s.oversizedUses++
+	if cap(s.window) <= max(maxReusedBuffer, 16*len(s.window)) {
+		s.oversizedUses = 0
+	}
+	return s.oversizedUses <= maxOversizedUses
 }
 
 // expand appends the object's bytes to the window, and returns the position at

@@ -3,7 +3,9 @@ package wire
 import (
 	"errors"
 	"io"
+	"math/bits"
 	"sync"
+	"unsafe"
 )
 
 // streamWindow is the read buffer of a list or watch. It holds the bytes that
@@ -18,8 +20,8 @@ import (
 type streamWindow struct {
 	r io.Reader
 
-	// buf is the current buffer: w.idle, a buffer from one of the pools, or one
-	// that was allocated for a large value. It is nil before the first read.
+	// buf is the current buffer: w.idle, or one from takeBuffer. It is nil
+	// before the first read.
 	buf []byte
 
 	// idle is a small buffer that replaces buf whenever a read begins with an
@@ -47,17 +49,26 @@ const (
 	// busySize is the size of the buffer while much data arrives. It saves
 	// system calls.
 	busySize = 64 << 10
-	// maxReusedBuffer is the size above which a buffer is dropped after use, so
+	// maxReusedBuffer is the size above which a buffer is given up after use, so
 	// that one huge object does not hold memory for long.
 	maxReusedBuffer = 256 << 10
 	// maxEmptyReads limits the reads in a row that return no bytes and no error.
 	maxEmptyReads = 100
 )
 
-var (
-	buffers     = sync.Pool{New: func() any { return new([bufferSize]byte) }}
-	busyBuffers = sync.Pool{New: func() any { return new([busySize]byte) }}
-)
+// buffers holds the first bytes of unused buffers. Their sizes are powers of two, whose
+// exponent is the index. Even large ones are reused, because a list may consist of large objects.
+var buffers [bits.UintSize]sync.Pool
+
+func poolFor(size int) *sync.Pool { return &buffers[bits.TrailingZeros(uint(size))] }
+
+// takeBuffer returns a buffer whose size, a power of two, is given.
+func takeBuffer(size int) []byte {
+	if first, ok := poolFor(size).Get().(*byte); ok {
+		return unsafe.Slice(first, size)
+	}
+	return make([]byte, size)
+}
 
 // bytes returns the bytes in the window. They are valid until the next fill or
 // release.
@@ -75,7 +86,7 @@ func (w *streamWindow) skip(n int) {
 // fillAtLeast reads until the window has n bytes.
 func (w *streamWindow) fillAtLeast(n int) error {
 	for w.size() < n {
-		if err := w.fill(n); err != nil {
+		if err := w.fill(); err != nil {
 			return err
 		}
 	}
@@ -93,22 +104,20 @@ func (w *streamWindow) discard(n int64) error {
 
 		n -= size
 		w.skip(int(size))
-		if err := w.fill(0); err != nil {
+		if err := w.fill(); err != nil {
 			return err
 		}
 	}
 }
 
 // fill reads at least one more byte, or returns io.EOF or an *Error. It may
-// move the window, so earlier results of bytes become invalid. want is the size
-// that the caller expects the window to reach, or 0 if it does not know. It is
-// only a hint for growing the buffer.
-func (w *streamWindow) fill(want int) error {
+// move the window, so earlier results of bytes become invalid.
+func (w *streamWindow) fill() error {
 	if w.err != nil {
 		return w.err
 	}
 
-	w.makeRoom(want)
+	w.makeRoom()
 	for range maxEmptyReads {
 		n, err := w.r.Read(w.buf[w.end:])
 		if n < 0 || n > len(w.buf)-w.end {
@@ -148,8 +157,8 @@ func (w *streamWindow) fail(err error) {
 
 // makeRoom prepares buf for the next read, so that there is room for at least
 // one byte at its end. It moves the window to the front, or changes to a larger
-// or smaller buffer, if that is due. want is the hint that fill was given.
-func (w *streamWindow) makeRoom(want int) {
+// or smaller buffer, if that is due.
+func (w *streamWindow) makeRoom() {
 	size := w.size()
 
 	// An empty window may have a long wait ahead, so it gives up a buffer that
@@ -172,19 +181,17 @@ func (w *streamWindow) makeRoom(want int) {
 	switch {
 	case len(w.buf) < bufferSize:
 		// There is no buffer, or only the idle one.
-		w.replaceBuffer(buffers.Get().(*[bufferSize]byte)[:])
+		w.replaceBuffer(takeBuffer(bufferSize))
 	case len(w.buf) == bufferSize && w.busy:
-		w.replaceBuffer(busyBuffers.Get().(*[busySize]byte)[:])
+		w.replaceBuffer(takeBuffer(busySize))
 	case w.start > 0 && isWorthMoving:
 		// Move the bytes to the front if room is short, or if they are few.
 		copy(w.buf, w.bytes())
 		w.start = 0
 		w.end = size
 	case room == 0:
-		// The window fills the whole buffer, so it needs a larger one. want may
-		// come from a wrong length in the stream, so the buffer at most
-		// doubles.
-		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
+		// The window fills the whole buffer, so it needs a larger one.
+		w.replaceBuffer(takeBuffer(2 * size))
 	}
 }
 
@@ -197,14 +204,10 @@ func (w *streamWindow) replaceBuffer(buf []byte) {
 	w.end = n
 }
 
-// returnToPool gives up buf, and returns it to the pool for its size if there is
-// one.
+// returnToPool gives up buf, and returns it to the pool for its size unless it is w.idle.
 func (w *streamWindow) returnToPool() {
-	switch len(w.buf) {
-	case bufferSize:
-		buffers.Put((*[bufferSize]byte)(w.buf))
-	case busySize:
-		busyBuffers.Put((*[busySize]byte)(w.buf))
+	if len(w.buf) >= bufferSize {
+		poolFor(len(w.buf)).Put(&w.buf[0])
 	}
 	w.buf = nil
 }

@@ -72,7 +72,7 @@ func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 	}
 
 	w.release(io.EOF)
-	if w.buf != nil || w.fill(0) != io.EOF {
+	if w.buf != nil || w.fill() != io.EOF {
 		t.Fatal("a released window still has a buffer, or reads")
 	}
 }
