@@ -46,6 +46,9 @@ const (
 	// byte that the patch copies from them.
 	maxRetainedPerCopied = 4
 
+	// minQuickPatch is the size from which encode first tries a payload with little effort.
+	minQuickPatch = 4 << 10
+
 	// maxAllowance limits the result of allowance.
 	maxAllowance = 1 << 10
 )
@@ -180,7 +183,20 @@ func (s *baseSearch) encode(base *Object) {
 	// not the bases of the base. expand builds the same window for a read.
 	s.window = append(s.object.appendLabelsAndIdentity(s.window), s.raw...)
 	window := s.window[begin:]
-	s.patch = s.encoder.appendPatch(s.patch[:0], window, baseEnd, len(window)-len(s.raw))
+	size := len(s.raw)
+	start := len(window) - size
+
+	// A long payload is often a copy of its base, with other metadata or a few edits. Most of
+	// the time for such a patch would go into indexing the base, so try without that first.
+	// The result counts only if it is so short that a better one would save next to nothing.
+	if s.object.isMostlyPayload() && size >= minQuickPatch {
+		quick := effort{dense: 1 << 10, probes: min(400+size/32, maxProbes)}
+		s.patch = s.encoder.appendPatch(s.patch[:0], window, baseEnd, start, quick)
+		if len(s.patch) <= 128+size/256 {
+			return
+		}
+	}
+	s.patch = s.encoder.appendPatch(s.patch[:0], window, baseEnd, start, fullEffort)
 }
 
 // accept makes the result of the last encode the best patch.

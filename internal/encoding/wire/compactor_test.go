@@ -208,10 +208,12 @@ func FuzzPatch(f *testing.F) {
 
 	var m patchEncoder // used again for each input, to test that no state is left
 	f.Fuzz(func(t *testing.T, base, raw []byte) {
-		patch := m.appendPatch(nil, slices.Concat(base, raw), len(base)*3/4, len(base))
-		window := append([]byte("x"), base...)
-		if got := appendPatched(window, 1, patch, len(raw))[len(window):]; !bytes.Equal(got, raw) {
-			t.Fatalf("base %q, patch %q: %q; want %q", base, patch, got, raw)
+		for _, limit := range []effort{fullEffort, {dense: len(base) / 8, probes: len(raw) / 4}} {
+			patch := m.appendPatch(nil, slices.Concat(base, raw), len(base)*3/4, len(base), limit)
+			window := append([]byte("x"), base...)
+			if got := appendPatched(window, 1, patch, len(raw))[len(window):]; !bytes.Equal(got, raw) {
+				t.Fatalf("base %q, patch %q: %q; want %q", base, patch, got, raw)
+			}
 		}
 	})
 }

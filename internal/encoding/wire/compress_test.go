@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -88,5 +89,41 @@ func TestCompactor_patchesLongTextOnlyAgainstSimilarText(t *testing.T) {
 	}
 	if edited := compact("edited", "debug: true\n"+settings(1, 5000)); edited.base != first {
 		t.Errorf("an edited copy takes %d bytes, and has the base %v", edited.StoredSize(), edited.base)
+	}
+}
+
+// The first try at a patch of a long text gives up early, and finds only long matches.
+func TestCompactor_patchesLongTextWellHoweverItWasEdited(t *testing.T) {
+	lines := strings.SplitAfter(settings(1, 5000), "\n")
+	original := strings.Join(lines, "")
+	withEdits := func(every int) string {
+		edited := slices.Clone(lines)
+		for at := 0; at < len(edited); at += every {
+			edited[at] = "edited\n"
+		}
+		return strings.Join(edited, "")
+	}
+
+	for name, c := range map[string]struct {
+		text    string
+		maxSize int
+	}{
+		"a copy":        {original, 100},
+		"a few edits":   {withEdits(1000), 400},
+		"many edits":    {withEdits(20), 5500},
+		"a gap":         {original[:20_000] + original[30_000:], 200},
+		"an insertion":  {original[:20_000] + text(1, 5000) + original[20_000:], 5200},
+		"a moved piece": {original[:20_000] + original[40_000:] + original[20_000:40_000], 250},
+	} {
+		var compactor Compactor
+		base := compactor.keep(configMapWith(t, 0, original))
+		o := configMapWith(t, 1, c.text)
+		stored := compactor.keep(o)
+
+		expectSame(t, stored, o)
+		if stored.base != base || stored.StoredSize() > c.maxSize {
+			t.Errorf("%s takes %d bytes with the base %v; want at most %d",
+				name, stored.StoredSize(), stored.base, c.maxSize)
+		}
 	}
 }

@@ -67,7 +67,7 @@ func randomWords(vocabulary, size int) (text []byte) {
 
 func TestPatchEncoder_givesUpAnExpensiveSearch(t *testing.T) {
 	text := randomWords(500, 3_000_000)
-	patch := new(patchEncoder).appendPatch(nil, text, 0, 0)
+	patch := new(patchEncoder).appendPatch(nil, text, 0, 0, fullEffort)
 	// Once the encoder gives up, it copies the rest into the patch as it is.
 	if !bytes.HasSuffix(patch, text[len(text)/2:]) {
 		t.Error("the encoder has searched the second half")

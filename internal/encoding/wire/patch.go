@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -127,12 +128,28 @@ func readUvarint(b []byte, at int) (n, next int) {
 const (
 	minInStep = 4 // the shortest match without an argument
 	minMatch  = 6 // the shortest other match
-	stride    = 4 // the distance between the indexed positions of a base
+
+	// The distances between the indexed positions of a base: see effort.
+	stride       = 4
+	sparseStride = 64
 
 	// maxProbes limits the search for one patch, because anybody can write data
-	// that is slow to search. The rest of the object then becomes a literal.
+	// that is slow to search.
 	maxProbes = 1 << 17
 )
+
+// effort limits the work of making a patch. Less of it can only make the patch longer.
+type effort struct {
+	// dense is the length of the prefix of the base that is indexed with stride. The rest
+	// is indexed with sparseStride, so that only long matches are sure to be found there.
+	dense int
+
+	// probes is the number of positions after which the rest of the object becomes a literal.
+	probes int
+}
+
+// fullEffort is for an object that may differ from its base anywhere.
+var fullEffort = effort{dense: math.MaxInt, probes: maxProbes}
 
 // patchEncoder makes patches. It is not safe for concurrent use.
 type patchEncoder struct {
@@ -145,9 +162,9 @@ type patchEncoder struct {
 }
 
 // resetPositions empties the hash table, and returns the number of bits in its
-// indexes. Its size follows that of the window, from 2⁸ to 2¹⁸ entries.
-func (e *patchEncoder) resetPositions(windowSize int) (width int) {
-	width = min(max(bits.Len(uint(windowSize))-1, 8), 18)
+// indexes. It gets about as many entries as are wanted, but from 2⁸ to 2¹⁸.
+func (e *patchEncoder) resetPositions(wanted int) (width int) {
+	width = min(max(bits.Len(uint(wanted))-1, 8), 18)
 	e.positions = slices.Grow(e.positions[:0], 1<<width)[:1<<width]
 	clear(e.positions)
 	return width
@@ -160,8 +177,9 @@ func (e *patchEncoder) resetPositions(windowSize int) (width int) {
 //
 // It is greedy: at each position it takes the better of two candidates for a
 // match. The loop may run for every byte, so its steps are written inline.
-func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []byte {
-	width := e.resetPositions(len(window))
+func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int, limit effort) []byte {
+	dense := min(limit.dense, len(window))
+	width := e.resetPositions(dense + (len(window)-dense)/(sparseStride/stride))
 	positions := e.positions
 	e.fromBase = 0
 
@@ -181,8 +199,13 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 	// Index what precedes the object. A word is eight bytes, so last is the
 	// last position at which one can be loaded.
 	last := len(window) - 8
-	for at := min(start-1, last); at >= 0; at -= stride {
+	for at := min(start-1, last); at >= 0; {
 		*slot(loadWord(window, at)) = uint32(at)
+		if dense < at && at < baseEnd {
+			at -= sparseStride
+		} else {
+			at -= stride
+		}
 	}
 
 	// The patch so far covers window[start:written].
@@ -191,7 +214,7 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int) []b
 
 	// Without a base, labels or identity, start is 0. The first byte then has
 	// nothing to match, and there is no step.
-	for at, probes := max(start, 1), 0; at <= last && probes < maxProbes; probes++ {
+	for at, probes := max(start, 1), 0; at <= last && probes < limit.probes; probes++ {
 		// The first candidate for a match comes from the table. Its bytes are
 		// compared, because the slot may be empty or belong to another word.
 		word := loadWord(window, at)
