@@ -129,8 +129,10 @@ func (c *Compactor) CompactPrepared(o, old *Object, prepared *Prepared) *Object 
 	// object's content that is costly to compute. For a payload a patch costs more
 	// still, and equal labels say little about the content.
 	hasLikelyBase := search.try(old) || (!o.isMostlyPayload() && search.try(c.byLabels.get(labels)))
-	if !hasLikelyBase {
-		c.searchBySketch(&search)
+	if hasLikelyBase {
+		search.commit()
+	} else {
+		c.compactBySketch(&search)
 	}
 
 	// Make the result the sibling of later objects with these labels, if it is
@@ -142,7 +144,6 @@ func (c *Compactor) CompactPrepared(o, old *Object, prepared *Prepared) *Object 
 		c.byLabels.add(result, labels)
 	}
 
-	search.commit()
 	c.notePayload(result)
 	return result
 }
@@ -159,21 +160,12 @@ func (c *Compactor) existingLabels(entries stringEntries, old *Object) *Labels {
 	return nil
 }
 
-// searchBySketch continues a search with the most similar template and root. If
-// neither is a good base, the object may become a template or a root itself.
-func (c *Compactor) searchBySketch(s *baseSearch) {
+// compactBySketch continues a search with the most similar template and root, and commits
+// it. If neither is a good base, the object may become a template or a root itself.
+func (c *Compactor) compactBySketch(s *baseSearch) {
 	sketch := s.sketch()
 	root, rootDistance := c.roots.useNearest(&sketch, s.object)
 	template, templateDistance := c.templates.useNearest(&sketch, s.object)
-
-	// Unrelated texts share only some words, which compression finds as well, and
-	// unrelated Secrets share only some metadata.
-	if s.object.isMostlyPayload() && rootDistance > maxPayloadDistance {
-		root = nil
-	}
-	if s.object.isMostlyPayload() && templateDistance > maxPayloadDistance {
-		template = nil
-	}
 
 	// A template makes the chain longer, so it must be clearly nearer than the
 	// root.
@@ -188,18 +180,19 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 	// the templates since the last root have used up a budget. The budget grows
 	// with each root, to keep the roots few.
 	templateBudget := 2 * len(c.roots) * o.Size()
+	var index *sketchIndex
 	switch depth := o.depth(); {
 	case found:
 		// The object has a good base, which will serve similar objects too.
 	case depth > 1:
 		// The best base is a patch itself, so the object cannot be a template.
 	case depth == 1 && c.templateBytes < templateBudget:
-		c.templates.add(sketch, o)
+		index = &c.templates
 		c.templateBytes += len(s.best)
 	default:
 		// Either no root fits, or the templates have grown large enough to pay
 		// for another. The first root may have been an unusual object.
-		c.roots.add(sketch, o)
+		index = &c.roots
 		c.templateBytes = 0
 
 		// A root has no base, so drop any patch that the search has accepted.
@@ -212,5 +205,11 @@ func (c *Compactor) searchBySketch(s *baseSearch) {
 		if depth == 0 && !o.text && !o.secret {
 			s.tryWithoutBase()
 		}
+	}
+
+	// The index records the stored size, which only the commit settles.
+	s.commit()
+	if index != nil {
+		index.add(sketch, o)
 	}
 }

@@ -18,6 +18,8 @@ import (
 const (
 	maxSketches  = 2048    // the entries of a sketchIndex
 	maxLabelSets = 1 << 14 // the entries of a labelIndex
+	sketchBits   = 256     // the size of a sketch
+	smallObject  = 4 << 10 // see firstWordLimit
 )
 
 // sketchedSize returns the length of the prefix that an object's sketch describes. A
@@ -32,7 +34,7 @@ func (o *Object) sketchedSize() int {
 // sketch is a fingerprint of an object's bytes: the more runs of eight bytes
 // two objects share, the fewer bits of their sketches differ. It is a one-bit
 // MinHash. See Li, Owen and Zhang, "One Permutation Hashing", 2012.
-type sketch [4]uint64
+type sketch [sketchBits / 64]uint64
 
 // newSketch returns the sketch of an object that has the bytes raw.
 func newSketch(o *Object, raw []byte) (s sketch) {
@@ -40,7 +42,7 @@ func newSketch(o *Object, raw []byte) (s sketch) {
 
 	// Hash every run of eight bytes into one of 256 buckets, and keep the
 	// largest hash in each. Similar objects agree in most buckets.
-	var largest [256]uint64
+	var largest [sketchBits]uint64
 	for ; len(raw) >= 8; raw = raw[1:] {
 		hash := loadWord(raw, 0) * hashFactor
 		bucket := hash >> 56
@@ -71,14 +73,15 @@ type sketchedObject struct {
 	sketch sketch
 	object weak.Pointer[Object]
 
-	// namespace is a hash of the object's namespace. A Secret may refer to few of the
-	// entries, and this rules the others out without the slow call of Value.
-	namespace uint64
+	// These rule most unfit objects out without the slow call of Value. namespace is a hash,
+	// and storedSize is the StoredSize with which the object was added.
+	namespace  uint32
+	storedSize int32
 }
 
-func hashNamespace(o *Object) uint64 { return maphash.String(hashSeed, o.Key().Namespace) }
+func hashNamespace(o *Object) uint32 { return uint32(maphash.String(hashSeed, o.Key().Namespace)) }
 
-// add adds an object with its sketch, as the most recently used entry.
+// add adds a compacted object with its sketch, as the most recently used entry.
 func (x *sketchIndex) add(s sketch, o *Object) {
 	// Clean up before the slice would grow or pass its limit. Drop the objects
 	// that were freed, and then the least recently used ones if the index is
@@ -89,43 +92,89 @@ func (x *sketchIndex) add(s sketch, o *Object) {
 		*x = slices.Delete(*x, 0, max(0, len(*x)-maxSketches*3/4))
 		*x = slices.Grow(*x, len(*x)/4)
 	}
-	*x = append(*x, sketchedObject{sketch: s, object: weak.Make(o), namespace: hashNamespace(o)})
+	*x = append(*x, sketchedObject{
+		sketch:     s,
+		object:     weak.Make(o),
+		namespace:  hashNamespace(o),
+		storedSize: int32(o.StoredSize()),
+	})
 }
 
-// useNearest returns the object whose sketch is nearest to s, with that
-// distance, and marks the object as recently used. s is the sketch of target.
-// It considers only objects that target may refer to, and whose stored size
-// exceeds the size of target by at most an eighth. If there is none, it returns
-// nil and math.MaxInt.
+// useNearest returns the object whose sketch is nearest to s, with that distance, and marks
+// the object as recently used. s is the sketch of target. It considers only objects that
+// target may refer to, whose stored size exceeds the size of target by at most an eighth, and
+// whose distance is at most target.maxDistance. If there is none, it returns nil and math.MaxInt.
+//
+// It may miss an object that is only a little nearer than its result: see firstWordLimit.
 func (x sketchIndex) useNearest(s *sketch, target *Object) (found *Object, distance int) {
-	fits := func(o *Object) bool {
-		return o.StoredSize() <= target.Size()*9/8 && target.mayReferTo(o)
-	}
-
-	distance = math.MaxInt
-	at := 0
+	distance = target.maxDistance() + 1
+	limit := target.firstWordLimit(distance)
 	namespace := hashNamespace(target)
-	for i := range x {
-		if target.secret && x[i].namespace != namespace {
+	at := 0
+	for i := x.nextCandidate(0, s, limit); i < len(x); i = x.nextCandidate(i+1, s, limit) {
+		e := &x[i]
+		isTooLarge := int(e.storedSize) > target.Size()*9/8
+		isForeign := target.secret && e.namespace != namespace
+		d := s.distance(&e.sketch)
+		if isTooLarge || isForeign || d >= distance {
 			continue
 		}
-		if d := s.distance(&x[i].sketch); d < distance {
-			if o := x[i].object.Value(); o != nil && fits(o) {
-				found = o
-				distance = d
-				at = i
-			}
+
+		if o := e.object.Value(); o != nil && target.mayReferTo(o) {
+			found = o
+			distance = d
+			limit = target.firstWordLimit(d)
+			at = i
 		}
+	}
+	if found == nil {
+		return nil, math.MaxInt
 	}
 
 	// add drops entries from the front, so move this one to the back if it is in
 	// the older half.
-	if found != nil && at < len(x)/2 {
+	if at < len(x)/2 {
 		used := x[at]
 		copy(x[at:], x[at+1:])
 		x[len(x)-1] = used
 	}
 	return found, distance
+}
+
+// nextCandidate returns the first position, beginning at from, whose sketch differs from s
+// in at most limit bits of its first word, or else len(x).
+func (x sketchIndex) nextCandidate(from int, s *sketch, limit int) int {
+	first := s[0]
+	rest := x[from:]
+	for i := range rest {
+		if bits.OnesCount64(rest[i].sketch[0]^first) <= limit {
+			return from + i
+		}
+	}
+	return len(x)
+}
+
+// maxDistance returns the largest distance at which an object is tried as the base of o.
+// Unrelated texts share only some words, which compression finds as well, and unrelated
+// Secrets share only some metadata.
+func (o *Object) maxDistance() int {
+	if o.isMostlyPayload() {
+		return maxPayloadDistance
+	}
+	return sketchBits
+}
+
+// firstWordLimit returns in how many bits the first word of a sketch may differ from that of
+// o, for the whole sketches to be worth comparing. best is the distance to beat.
+//
+// The first word has about a quarter of the differing bits. A limit well above that lets
+// nearly all nearer objects pass. For a small object, comparing so many would take as long as
+// all other work on it, and save only a few bytes. So it looks only at clearly nearer ones.
+func (o *Object) firstWordLimit(best int) int {
+	if o.Size() < smallObject && !o.isMostlyPayload() {
+		return best/5 + 1
+	}
+	return best/4 + 8
 }
 
 // labelIndex holds one object for each set of labels. When it is full, it drops
