@@ -287,12 +287,18 @@ func (i *SharedIndexInformer) mark(encoded *wire.Object, value any, isText bool)
 	}
 }
 
-// prepare begins to compact an item of the first list, on a goroutine of frameReader. It
-// does nothing if the transform may change the item, because other bytes may be stored then.
+// prepare begins to compact a text of the first list, on a goroutine of frameReader.
 func (i *SharedIndexInformer) prepare(received *receivedObject) {
 	encoded := received.encoded
-	isStoredAsItIs := encoded != nil && received.err == nil && i.transformEffect != mayChangeAnything
-	if !isStoredAsItIs || !received.isText(encoded) || i.shard != nil || i.HasSynced() {
+	isText := encoded != nil && received.err == nil && received.isText(encoded)
+	if !isText {
+		return
+	}
+
+	// The work is wasted unless these very bytes are compacted. A transform may change them,
+	// a shard selector drops most objects, and a later list mostly repeats what is stored.
+	mayBeWasted := i.transformEffect == mayChangeAnything || i.shard != nil || i.HasSynced()
+	if mayBeWasted {
 		return
 	}
 
