@@ -294,3 +294,49 @@ func TestInformer_repairsARestoreBehindABrief503(t *testing.T) {
 		contract.Expect(w, "[busy=99]", w.Cached())
 	})
 }
+
+// The list is read and decoded ahead, so its old version of an object may be on the way to the
+// store when the program writes that object.
+func TestRelist_ofManyBatchesKeepsTheProgramsWrites(t *testing.T) {
+	for _, b := range contract.WithOwnWrites {
+		contract.RunInBubble(t, b.Title, func(t *testing.T) {
+			w := contract.NewWorld(t, b, contract.Hark)
+			config := w.Server.Config()
+			config.DisableCompression = true
+			w.Connect(w.Wrap(config))
+			w.Build("", nil)
+
+			names := preloadLongList(w)
+			written := []string{"a", "map-300a", "z"}
+			for _, name := range written {
+				w.Put(name + "=0")
+			}
+			w.Start()
+
+			w.Server.Inject(harktest.Fault{Verb: "watch", BytesPerSecond: 100_000})
+			w.Server.Inject(harktest.Fault{Verb: "list", BytesPerSecond: 100_000})
+			expireWatch(w)
+
+			before := w.Informer.LastSyncResourceVersion()
+			for version := 1; version <= 60; version++ {
+				if version == 20 && w.Informer.LastSyncResourceVersion() != before {
+					t.Fatal("the list has ended too early for this test")
+				}
+				for _, name := range written {
+					want := fmt.Sprint(name, "=", version)
+					w.Put(want)
+					rig.Settle(200 * time.Millisecond)
+
+					cached, err := w.Lister.ConfigMaps("default").Get(name)
+					rig.Must(t, err)
+					contract.Expect(t, want, contract.Show(cached))
+				}
+			}
+
+			if w.Informer.LastSyncResourceVersion() == before {
+				t.Fatal("the list has not ended")
+			}
+			contract.Expect(t, fmt.Sprint(1, len(names)+len(written)), countLists(w), len(w.Store.ListKeys()))
+		})
+	}
+}
