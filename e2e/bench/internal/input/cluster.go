@@ -62,18 +62,24 @@ func (s Set) teamObjects(team int) []client.Object {
 	return objects
 }
 
+// settingsKey is the only key of a ConfigMap.
+const settingsKey = "settings.yaml"
+
 // privateApp returns the number of a team's i-th application, which no other
 // team runs. i is at least publicAppsPerTeam.
 func privateApp(team, i int) int { return publicApps + appsPerTeam*team + i }
 
-// place moves the n-th object of the set to its node and its namespace, if
-// s.Nodes and s.Namespaces ask for that.
+// place moves the n-th object of the set to its node and its namespace, and gives it
+// its text, if s.Nodes, s.Namespaces and s.Texts ask for that.
 func (s Set) place(o client.Object, n int) {
 	if s.Nodes > 0 {
 		o.(*corev1.Pod).Spec.NodeName = fmt.Sprint("node-", n%s.Nodes)
 	}
 	if s.Namespaces > 0 {
 		o.SetNamespace(Namespace(n % s.Namespaces))
+	}
+	if s.Texts > 0 {
+		o.(*corev1.ConfigMap).Data[settingsKey] = newRandom("text", n%s.Texts).settings(s.ExtraBytes)
 	}
 }
 
@@ -161,7 +167,7 @@ func (w workload) objects(s Set) []client.Object {
 	case Secrets:
 		o = w.secret(s.ExtraBytes)
 	case ConfigMaps:
-		data := map[string]string{"settings.yaml": w.settings(s.ExtraBytes)}
+		data := map[string]string{settingsKey: w.settings(s.ExtraBytes)}
 		o = &corev1.ConfigMap{ObjectMeta: w.metadata(w.name, "Deployment"), Data: data}
 	default:
 		o = w.customResource()

@@ -65,6 +65,9 @@ type Set struct {
 	// ExtraBytes is the size of an additional value in each Secret, or of the
 	// only value in each ConfigMap. Other kinds ignore it.
 	ExtraBytes int
+	// Texts is the number of different values, which are assigned to the ConfigMaps
+	// in turn. If it is 0, each has its own. It must be 0 for other kinds.
+	Texts int
 }
 
 // Objects returns the objects of the set. Each iteration yields equal objects

@@ -181,9 +181,6 @@ func textGroup(s Scale) Group {
 	set, objects := longTexts(s)
 	start := value{client.SyncCPU, "CPU per object at a start without gzip, with " + objects}
 	heap := value{client.Heap, "Heap per object, with " + objects}
-	uncompressed := func(name string, v value, peer, ours side) row {
-		return row{name: name, value: v, peer: peer.with("+uncompressed"), ours: ours.with("+uncompressed")}
-	}
 
 	return Group{
 		Name:    "cpu-text",
@@ -195,6 +192,40 @@ func textGroup(s Scale) Group {
 			uncompressed("listers-text-sync", syncTime(objects+", without gzip"), stock, harkStock),
 			uncompressed("text-sync-cpu", start, stock, hark),
 			uncompressed("text-heap", heap, stock, hark),
+		},
+	}
+}
+
+// uncompressed returns a row whose sides get their responses without gzip.
+func uncompressed(name string, v value, peer, ours side) row {
+	return row{name: name, value: v, peer: peer.with("+uncompressed"), ours: ours.with("+uncompressed")}
+}
+
+// shortTextGroup has ConfigMaps whose start is spent on looking for bases.
+func shortTextGroup(s Scale) Group {
+	set := input.Set{Kind: input.ConfigMaps, Count: s.Pods, ExtraBytes: 500}
+	return textSyncGroup("short", set, fmt.Sprintf("%d ConfigMaps with 500 bytes of text", set.Count))
+}
+
+// copiedTextGroup has ConfigMaps whose start is spent on making patches.
+func copiedTextGroup(s Scale) Group {
+	set, _ := longTexts(s)
+	set.Texts = 20
+	return textSyncGroup("copied", set,
+		fmt.Sprintf("%d ConfigMaps that are copies of %d texts of 50 KB", set.Count, set.Texts))
+}
+
+// textSyncGroup sets the time of a sync without gzip against the memory that it saves.
+func textSyncGroup(sort string, set input.Set, objects string) Group {
+	heap := value{client.Heap, "Heap per object, with " + objects}
+
+	return Group{
+		Name:    "cpu-" + sort + "-text",
+		job:     client.Job{Set: set},
+		measure: (*Runner).measureReplay,
+		rows: []row{
+			uncompressed("listers-"+sort+"-text-sync", syncTime(objects+", without gzip"), stock, harkStock),
+			uncompressed("listers-"+sort+"-text-heap", heap, stock, harkStock),
 		},
 	}
 }

@@ -45,7 +45,7 @@ func Groups(s Scale) []Group {
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
 		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s),
-		textGroup(s), gzippedTextGroup(s), listedTextGroup(s),
+		textGroup(s), gzippedTextGroup(s), shortTextGroup(s), copiedTextGroup(s), listedTextGroup(s),
 		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2), realSyncGroup(s),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
