@@ -158,8 +158,9 @@ func TestCompactor_reusesItsBuffersForObjectsOfMixedSizes(t *testing.T) {
 }
 
 func TestScratch_isDroppedIfItStaysTooLarge(t *testing.T) {
-	huge := &scratch{window: make([]byte, 100, 4*maxReusedBuffer)}
-	for range maxOversizedUses {
+	// Only the first use needs the window.
+	huge := &scratch{window: make([]byte, 4*maxReusedBuffer)}
+	for range 1 + maxOversizedUses {
 		if !huge.noteUse() {
 			t.Fatalf("dropped after %d uses", huge.oversizedUses)
 		}

@@ -28,7 +28,7 @@ func (s *scanner) fillBuffer() bool {
 		s.discardConsumed()
 	}
 
-	err := s.src.fill()
+	err := s.src.fill(s.limit)
 	s.buf = s.src.bytes() // fill may change the buffer
 	if err != nil {
 		s.err = s.src.unexpectedEOFError(err, "a JSON value")
@@ -73,7 +73,7 @@ func (s *scanner) nextDocument() error {
 		// would keep the large one in memory during the wait.
 		s.beginValue()
 		s.buf = nil
-		if err := s.src.fill(); err != nil {
+		if err := s.src.fill(s.limit); err != nil {
 			return err
 		}
 		s.buf = s.src.bytes()

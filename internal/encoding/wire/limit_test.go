@@ -217,7 +217,7 @@ func repeated(head string, b byte, n int, tail string) io.Reader {
 }
 
 func TestReaders_doNotBufferBytesOverTheLimit(t *testing.T) {
-	const size, limit = 8 << 20, 256 << 10
+	const size, limit = 16 << 20, 2 * maxPooled // so that the pools cannot hide the allocations
 	list := string(protowire.AppendVarint(
 		protowire.AppendTag([]byte(envelopePrefix), unknownRaw, protowire.BytesType), 1<<40))
 	item := string(protowire.AppendVarint(protowire.AppendTag(nil, listItems, protowire.BytesType), size))

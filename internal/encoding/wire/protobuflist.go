@@ -160,7 +160,7 @@ func (p *protobufListReader) readFieldHeader() (num protowire.Number, length int
 // fillHeader reads more of a field's header. It returns io.EOF only if none of
 // the header has arrived.
 func (p *protobufListReader) fillHeader() error {
-	err := p.fill()
+	err := p.fill(0)
 	if p.size() > 0 {
 		return p.unexpectedEOFError(err, "a protobuf field")
 	}

@@ -131,6 +131,9 @@ func (s *scratch) noteUse() (isWorthKeeping bool) {
 	if cap(s.window) <= max(maxReusedBuffer, 16*len(s.window)) {
 		s.oversizedUses = 0
 	}
+
+	// The next use may not touch the window, and must not count with this one's size.
+	s.window = s.window[:0]
 	return s.oversizedUses <= maxOversizedUses
 }
 

@@ -20,8 +20,8 @@ import (
 type streamWindow struct {
 	r io.Reader
 
-	// buf is the current buffer: w.idle, or one from takeBuffer. It is nil
-	// before the first read.
+	// buf is the current buffer: w.idle, a buffer from one of the pools, or one
+	// that was allocated for a huge value. It is nil before the first read.
 	buf []byte
 
 	// idle is a small buffer that replaces buf whenever a read begins with an
@@ -49,7 +49,11 @@ const (
 	// busySize is the size of the buffer while much data arrives. It saves
 	// system calls.
 	busySize = 64 << 10
-	// maxReusedBuffer is the size above which a buffer is given up after use, so
+	// maxPooled is the size of the largest buffers in the pools. They are for lists that
+	// consist of large objects.
+	maxPooled     = 1 << maxPooledBits
+	maxPooledBits = 20
+	// maxReusedBuffer is the size above which other buffers are dropped after use, so
 	// that one huge object does not hold memory for long.
 	maxReusedBuffer = 256 << 10
 	// maxEmptyReads limits the reads in a row that return no bytes and no error.
@@ -57,12 +61,12 @@ const (
 )
 
 // buffers holds the first bytes of unused buffers. Their sizes are powers of two, whose
-// exponent is the index. Even large ones are reused, because a list may consist of large objects.
-var buffers [bits.UintSize]sync.Pool
+// exponent is the index.
+var buffers [maxPooledBits + 1]sync.Pool
 
 func poolFor(size int) *sync.Pool { return &buffers[bits.TrailingZeros(uint(size))] }
 
-// takeBuffer returns a buffer whose size, a power of two, is given.
+// takeBuffer returns a buffer of a size that is a power of two, and at most maxPooled.
 func takeBuffer(size int) []byte {
 	if first, ok := poolFor(size).Get().(*byte); ok {
 		return unsafe.Slice(first, size)
@@ -86,7 +90,7 @@ func (w *streamWindow) skip(n int) {
 // fillAtLeast reads until the window has n bytes.
 func (w *streamWindow) fillAtLeast(n int) error {
 	for w.size() < n {
-		if err := w.fill(); err != nil {
+		if err := w.fill(n); err != nil {
 			return err
 		}
 	}
@@ -104,20 +108,22 @@ func (w *streamWindow) discard(n int64) error {
 
 		n -= size
 		w.skip(int(size))
-		if err := w.fill(); err != nil {
+		if err := w.fill(0); err != nil {
 			return err
 		}
 	}
 }
 
 // fill reads at least one more byte, or returns io.EOF or an *Error. It may
-// move the window, so earlier results of bytes become invalid.
-func (w *streamWindow) fill() error {
+// move the window, so earlier results of bytes become invalid. want is the size
+// that the caller expects the window to reach, or 0 if it does not know. It is
+// only a hint for growing the buffer.
+func (w *streamWindow) fill(want int) error {
 	if w.err != nil {
 		return w.err
 	}
 
-	w.makeRoom()
+	w.makeRoom(want)
 	for range maxEmptyReads {
 		n, err := w.r.Read(w.buf[w.end:])
 		if n < 0 || n > len(w.buf)-w.end {
@@ -157,8 +163,8 @@ func (w *streamWindow) fail(err error) {
 
 // makeRoom prepares buf for the next read, so that there is room for at least
 // one byte at its end. It moves the window to the front, or changes to a larger
-// or smaller buffer, if that is due.
-func (w *streamWindow) makeRoom() {
+// or smaller buffer, if that is due. want is the hint that fill was given.
+func (w *streamWindow) makeRoom(want int) {
 	size := w.size()
 
 	// An empty window may have a long wait ahead, so it gives up a buffer that
@@ -171,7 +177,7 @@ func (w *streamWindow) makeRoom() {
 			return
 		}
 		isNoLongerBusy := len(w.buf) == busySize && !w.busy
-		if len(w.buf) > maxReusedBuffer || isNoLongerBusy {
+		if len(w.buf) > busySize || isNoLongerBusy {
 			w.returnToPool()
 		}
 	}
@@ -189,9 +195,13 @@ func (w *streamWindow) makeRoom() {
 		copy(w.buf, w.bytes())
 		w.start = 0
 		w.end = size
-	case room == 0:
+	case room == 0 && size < maxPooled:
 		// The window fills the whole buffer, so it needs a larger one.
 		w.replaceBuffer(takeBuffer(2 * size))
+	case room == 0:
+		// A huge buffer grows no further than needed. want may come from a wrong
+		// length in the stream, so the buffer at most doubles.
+		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
 	}
 }
 
@@ -204,10 +214,11 @@ func (w *streamWindow) replaceBuffer(buf []byte) {
 	w.end = n
 }
 
-// returnToPool gives up buf, and returns it to the pool for its size unless it is w.idle.
+// returnToPool gives up buf, and returns it to the pool for its size if there is
+// one.
 func (w *streamWindow) returnToPool() {
-	if len(w.buf) >= bufferSize {
-		poolFor(len(w.buf)).Put(&w.buf[0])
+	if size := len(w.buf); bufferSize <= size && size <= maxPooled {
+		poolFor(size).Put(&w.buf[0])
 	}
 	w.buf = nil
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"testing"
 	"testing/iotest"
@@ -56,8 +57,13 @@ func TestWindow_returnsTheBytesOfTheStream(t *testing.T) {
 	}
 }
 
-func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
-	huge := make([]byte, 4*maxReusedBuffer)
+func TestWindow_releasesALargeBufferWhenItIsEmpty(t *testing.T) {
+	for _, size := range []int{busySize + 1, maxPooled, maxPooled + 1} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) { expectRelease(t, make([]byte, size)) })
+	}
+}
+
+func expectRelease(t *testing.T, huge []byte) {
 	w := streamWindow{r: io.MultiReader(bytes.NewReader(huge), bytes.NewReader([]byte("next")))}
 	if err := w.fillAtLeast(len(huge)); err != nil {
 		t.Fatal(err)
@@ -72,7 +78,7 @@ func TestWindow_releasesAHugeBufferWhenItIsEmpty(t *testing.T) {
 	}
 
 	w.release(io.EOF)
-	if w.buf != nil || w.fill() != io.EOF {
+	if w.buf != nil || w.fill(0) != io.EOF {
 		t.Fatal("a released window still has a buffer, or reads")
 	}
 }
