@@ -46,8 +46,10 @@ const (
 	// byte that the patch copies from them.
 	maxRetainedPerCopied = 4
 
-	// minQuickPatch is the size from which encode first tries a payload with little effort.
-	minQuickPatch = 4 << 10
+	// encode first tries a payload of minQuickPayload bytes or more with little effort. It
+	// keeps the result only up to maxQuickPatch bytes, which limits what that can waste.
+	minQuickPayload = 4 << 10
+	maxQuickPatch   = 400
 
 	// maxAllowance limits the result of allowance.
 	maxAllowance = 1 << 10
@@ -189,10 +191,10 @@ func (s *baseSearch) encode(base *Object) {
 	// A long payload is often a copy of its base, with other metadata or a few edits. Most of
 	// the time for such a patch would go into indexing the base, so try without that first.
 	// The result counts only if it is so short that a better one would save next to nothing.
-	if s.object.isMostlyPayload() && size >= minQuickPatch {
+	if s.object.isMostlyPayload() && size >= minQuickPayload {
 		quick := effort{dense: 1 << 10, probes: min(400+size/32, maxProbes)}
 		s.patch = s.encoder.appendPatch(s.patch[:0], window, baseEnd, start, quick)
-		if len(s.patch) <= 128+size/256 {
+		if len(s.patch) <= min(128+size/256, maxQuickPatch) {
 			return
 		}
 	}

@@ -127,3 +127,21 @@ func TestCompactor_patchesLongTextWellHoweverItWasEdited(t *testing.T) {
 		}
 	}
 }
+
+// The size of the encoder's hash table shows how much of the base it has indexed.
+func TestBaseSearch_indexesAllOfALongBaseOnlyIfThatPays(t *testing.T) {
+	original := text(1, 200_000)
+	base := new(Compactor).keep(configMapWith(t, 0, original))
+	tableFor := func(content string) int {
+		o := configMapWith(t, 1, content)
+		o.MarkCompact()
+		search := baseSearch{scratch: new(scratch), object: o, raw: o.AppendBytes(nil)}
+		search.encode(base)
+		return len(search.encoder.positions)
+	}
+
+	forCopy, forExtended := tableFor(original), tableFor(original+text(2, maxQuickPatch))
+	if forCopy > forExtended/8 {
+		t.Errorf("%d entries for a copy, and %d for a text with more", forCopy, forExtended)
+	}
+}
