@@ -21,7 +21,7 @@ type streamWindow struct {
 	r io.Reader
 
 	// buf is the current buffer: w.idle, a buffer from one of the pools, or one
-	// that was allocated for a huge value. It is nil before the first read.
+	// that was allocated for a large value. It is nil before the first read.
 	buf []byte
 
 	// idle is a small buffer that replaces buf whenever a read begins with an
@@ -66,8 +66,16 @@ var buffers [maxPooledBits + 1]sync.Pool
 
 func poolFor(size int) *sync.Pool { return &buffers[bits.TrailingZeros(uint(size))] }
 
-// takeBuffer returns a buffer of a size that is a power of two, and at most maxPooled.
+// isPooled reports whether there is a pool for a size.
+func isPooled(size int) bool {
+	return bufferSize <= size && size <= maxPooled && bits.OnesCount(uint(size)) == 1
+}
+
+// takeBuffer returns a buffer of a size, from its pool if there is one.
 func takeBuffer(size int) []byte {
+	if !isPooled(size) {
+		return make([]byte, size)
+	}
 	if first, ok := poolFor(size).Get().(*byte); ok {
 		return unsafe.Slice(first, size)
 	}
@@ -89,8 +97,14 @@ func (w *streamWindow) skip(n int) {
 
 // fillAtLeast reads until the window has n bytes.
 func (w *streamWindow) fillAtLeast(n int) error {
+	// A buffer that is a little larger can come from a pool, and serve the next frame too.
+	want := n
+	if n <= maxPooled {
+		want = 1 << bits.Len(uint(max(n, 1)-1))
+	}
+
 	for w.size() < n {
-		if err := w.fill(n); err != nil {
+		if err := w.fill(want); err != nil {
 			return err
 		}
 	}
@@ -195,13 +209,11 @@ func (w *streamWindow) makeRoom(want int) {
 		copy(w.buf, w.bytes())
 		w.start = 0
 		w.end = size
-	case room == 0 && size < maxPooled:
-		// The window fills the whole buffer, so it needs a larger one.
-		w.replaceBuffer(takeBuffer(2 * size))
 	case room == 0:
-		// A huge buffer grows no further than needed. want may come from a wrong
-		// length in the stream, so the buffer at most doubles.
-		w.replaceBuffer(make([]byte, min(2*size, max(want, size+bufferSize))))
+		// The window fills the whole buffer, so it needs a larger one. want may
+		// come from a wrong length in the stream, so the buffer at most
+		// doubles.
+		w.replaceBuffer(takeBuffer(min(2*size, max(want, size+bufferSize))))
 	}
 }
 
@@ -217,8 +229,8 @@ func (w *streamWindow) replaceBuffer(buf []byte) {
 // returnToPool gives up buf, and returns it to the pool for its size if there is
 // one.
 func (w *streamWindow) returnToPool() {
-	if size := len(w.buf); bufferSize <= size && size <= maxPooled {
-		poolFor(size).Put(&w.buf[0])
+	if isPooled(len(w.buf)) {
+		poolFor(len(w.buf)).Put(&w.buf[0])
 	}
 	w.buf = nil
 }
