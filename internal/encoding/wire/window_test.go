@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -80,6 +81,19 @@ func expectRelease(t *testing.T, huge []byte) {
 	w.release(io.EOF)
 	if w.buf != nil || w.fill(0) != io.EOF {
 		t.Fatal("a released window still has a buffer, or reads")
+	}
+}
+
+// A reader for one JSON object has that object's size as its limit, and may find the pools empty.
+func TestScanner_growsItsBufferNoFurtherThanItsLimit(t *testing.T) {
+	for _, size := range []int{busySize + 100, 300_000, maxPooled/2 + 100, maxPooled + 100} {
+		s := newStreamScanner(strings.NewReader(`"`+strings.Repeat("x", size-2)+`"`), size)
+		if !s.skipValue() {
+			t.Fatal(s.err)
+		}
+		if got := len(s.src.buf); got > size+bufferSize {
+			t.Errorf("a buffer of %d bytes for a limit of %d", got, size)
+		}
 	}
 }
 
