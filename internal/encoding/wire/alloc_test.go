@@ -113,7 +113,14 @@ func TestListReader_allocatesOnlyForClones(t *testing.T) {
 
 func TestWatchReader_reusesItsBufferForLargeObjects(t *testing.T) {
 	heaptest.SkipIfRace(t) // a sync.Pool then drops items at random
-	const size, count = 300_000, 50
+
+	// The limit gives the buffer a size that has no pool.
+	expectReusedBuffer(t, 150_000, Options{MaxObject: 200_000})
+	expectReusedBuffer(t, 300_000, Options{FreeIdleBuffer: true})
+}
+
+func expectReusedBuffer(t *testing.T, size int, options Options) {
+	const count = 50
 
 	bothEncodings(t, func(t *testing.T, encoding Encoding) {
 		m := configMap("large")
@@ -125,7 +132,7 @@ func TestWatchReader_reusesItsBufferForLargeObjects(t *testing.T) {
 		for range count {
 			events = append(events, bytes.NewReader(event))
 		}
-		r := NewWatchReader(io.MultiReader(events...), encoding, Options{FreeIdleBuffer: true})
+		r := NewWatchReader(io.MultiReader(events...), encoding, options)
 
 		allocated := heaptest.Allocated(func() {
 			for range count {

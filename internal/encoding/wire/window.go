@@ -53,8 +53,8 @@ const (
 	// consist of large objects.
 	maxPooled     = 1 << maxPooledBits
 	maxPooledBits = 20
-	// maxReusedBuffer is the size above which other buffers are dropped after use, so
-	// that one huge object does not hold memory for long.
+	// maxReusedBuffer is the size above which a buffer is not kept for smaller objects,
+	// so that one huge object does not hold memory for long.
 	maxReusedBuffer = 256 << 10
 	// maxEmptyReads limits the reads in a row that return no bytes and no error.
 	maxEmptyReads = 100
@@ -191,7 +191,8 @@ func (w *streamWindow) makeRoom(want int) {
 			return
 		}
 		isNoLongerBusy := len(w.buf) == busySize && !w.busy
-		if len(w.buf) > busySize || isNoLongerBusy {
+		isEasyToGetBack := len(w.buf) > busySize && isPooled(len(w.buf))
+		if len(w.buf) > maxReusedBuffer || isEasyToGetBack || isNoLongerBusy {
 			w.returnToPool()
 		}
 	}

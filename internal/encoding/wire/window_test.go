@@ -97,6 +97,15 @@ func TestScanner_growsItsBufferNoFurtherThanItsLimit(t *testing.T) {
 	}
 }
 
+func TestWindow_roundsUpOnlyToASizeThatIsPooled(t *testing.T) {
+	for size, want := range map[int]int{300_000: 512 << 10, 3 * maxPooled: 3 * maxPooled} {
+		w := streamWindow{r: bytes.NewReader(make([]byte, size))}
+		if err := w.fillAtLeast(size); err != nil || len(w.buf) != want {
+			t.Errorf("%v, and a buffer of %d bytes for %d; want %d", err, len(w.buf), size, want)
+		}
+	}
+}
+
 func TestWindow_hasALargeBufferOnlyForBusyStreams(t *testing.T) {
 	much := bytes.Repeat([]byte("0123456789"), 30_000)
 	w := streamWindow{r: io.MultiReader(
