@@ -31,7 +31,7 @@ func (w *write) writeByPatch(ctx context.Context, sum *sum) (isValid bool, err e
 	if err != nil {
 		return false, err
 	}
-	err = w.advanceBasis(w.replace(ctx, w.child, values))
+	err = w.advanceValues(w.replace(ctx, w.child, values))
 	if apierrors.IsInvalid(err) {
 		return false, nil
 	}

@@ -96,15 +96,15 @@ func TestFieldsOf_makesNilBytesEmpty(t *testing.T) {
 	}
 }
 
-func TestReceipts_forgetTheObjectsThatHaveLeftTheCache(t *testing.T) {
-	lasting := receiptKey{Name: "lasting"}
-	r := Receipts{IsCached: func(key watch.Key) bool { return key == lasting.Key }}
-	r.store(lasting, receipt{config: 1, content: 2})
+func TestLastWrites_forgetTheObjectsThatHaveLeftTheCache(t *testing.T) {
+	lasting := writeKey{Name: "lasting"}
+	r := LastWrites{IsCached: func(key watch.Key) bool { return key == lasting.Key }}
+	r.store(lasting, lastWrite{config: 1, content: 2})
 	for i := range 10 * minSweep {
-		r.store(receiptKey{Name: fmt.Sprint(i)}, receipt{})
+		r.store(writeKey{Name: fmt.Sprint(i)}, lastWrite{})
 	}
 
 	if len(r.byKey) > 2*minSweep || r.load(lasting, 1).content != 2 {
-		t.Errorf("%d receipts are left, and that of the cached object is %v", len(r.byKey), r.load(lasting, 1))
+		t.Errorf("%d lastWrites are left, and that of the cached object is %v", len(r.byKey), r.load(lasting, 1))
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // seenChildren remembers what one reconcile has seen of the kinds of its children,
-// because it may compute their configurations from that: see apply.Basis. It is safe for
+// because it may compute their configurations from that: see apply.Seen. It is safe for
 // concurrent use. Outside of a reconcile it is nil, and then notes nothing.
 type seenChildren struct {
 	mu      sync.Mutex
@@ -120,28 +120,28 @@ func (s *seenChildren) set(at seenKey, child seenChild) {
 	s.objects[at] = child
 }
 
-// basisOf returns what the reconcile has seen of a child. cached is its state in the
+// of returns what the reconcile has seen of a child. cached is its state in the
 // cache, or nil.
-func (s *seenChildren) basisOf(watched *watchedKind, config *apply.Config, cached *wire.Object) apply.Basis {
-	basis := apply.Basis{SelectedLabels: watched.selectedLabels()}
+func (s *seenChildren) of(watched *watchedKind, config *apply.Config, cached *wire.Object) apply.Seen {
+	seen := apply.Seen{SelectedLabels: watched.selectedLabels()}
 	isListed, isGot := false, false
 
 	s.mu.Lock()
 	for _, form := range watched.forms {
 		isListed = isListed || len(s.lists[form]) > 0
 		if child, ok := s.find(seenKey{form, config.Key}); ok {
-			basis.Reads = append(basis.Reads, apply.Read{Child: child.object, GoType: form.goType})
+			seen.Reads = append(seen.Reads, apply.Read{Child: child.object, GoType: form.goType})
 			isGot = isGot || !child.isOnlyListed
 		}
 	}
 	lists := s.lists[watched]
 	s.mu.Unlock()
 
-	basis.IsOnlyListed = isListed && !isGot
-	if len(basis.Reads) == 0 && len(lists) > 0 && wouldList(watched, lists, config, cached) {
-		basis.Reads = []apply.Read{{GoType: watched.goType}}
+	seen.IsOnlyListed = isListed && !isGot
+	if len(seen.Reads) == 0 && len(lists) > 0 && wouldList(watched, lists, config, cached) {
+		seen.Reads = []apply.Read{{GoType: watched.goType}}
 	}
-	return basis
+	return seen
 }
 
 // wouldList reports whether a child belongs into the result of one of some lists, so

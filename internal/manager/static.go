@@ -232,7 +232,7 @@ func (r *staticReader) newKind(c *Cache, t reflect.Type, kind kube.Kind, objects
 		kind:    kind,
 		objects: objects,
 		watches: []Watch{{Owns: true, Adopt: adopts}},
-		receipts: &apply.Receipts{
+		lastWrites: &apply.LastWrites{
 			Manager:  staticFieldManager,
 			GoType:   t,
 			IsCached: func(watch.Key) bool { return true },

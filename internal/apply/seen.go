@@ -13,9 +13,9 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 )
 
-// A Basis is what a reconcile has seen of a child. Its configuration may be computed
+// Seen is what a reconcile has seen of a child. Its configuration may be computed
 // from that, as when it carries a password over, or generates one for a new child.
-type Basis struct {
+type Seen struct {
 	// Reads has an element for each Go type in which the reconcile has seen the child.
 	Reads []Read
 
@@ -33,26 +33,26 @@ type Read struct {
 	GoType reflect.Type
 }
 
-// after returns the Basis of a reconcile that has written a state.
-func (b Basis) after(written *wire.Object) Basis {
-	b.Reads = slices.Clone(b.Reads)
-	for i := range b.Reads {
-		b.Reads[i].Child = written
+// after returns what a reconcile has seen once it has written a state.
+func (s Seen) after(written *wire.Object) Seen {
+	s.Reads = slices.Clone(s.Reads)
+	for i := range s.Reads {
+		s.Reads[i].Child = written
 	}
-	return b
+	return s
 }
 
-// formToCheck returns the form in which checkBasis needs a new state.
-func (b Basis) formToCheck() listwatch.Options {
-	if slices.ContainsFunc(b.Reads, func(r Read) bool { return r.Child != nil }) {
+// formToCheck returns the form in which checkReads needs a new state.
+func (s Seen) formToCheck() listwatch.Options {
+	if slices.ContainsFunc(s.Reads, func(r Read) bool { return r.Child != nil }) {
 		return wholeObject
 	}
 	return metadataOnly
 }
 
-// startFromBasis replaces the cached state of the child if that is of no use to checkBasis.
-func (w *write) startFromBasis(ctx context.Context) error {
-	for _, read := range w.basis.Reads {
+// startFromReads replaces the cached state of the child if that is of no use to checkReads.
+func (w *write) startFromReads(ctx context.Context) error {
+	for _, read := range w.seen.Reads {
 		switch {
 		case read.Child == nil:
 		case w.child == nil && w.owner.Controls(read.Child):
@@ -67,11 +67,11 @@ func (w *write) startFromBasis(ctx context.Context) error {
 	return nil
 }
 
-// checkBasis returns a conflict if the reconcile might compute another configuration
+// checkReads returns a conflict if the reconcile might compute another configuration
 // from the present state of the child. If that state is hidden from the cache, it first
 // calls restoreSelectedLabels.
-func (w *write) checkBasis(ctx context.Context) error {
-	for _, read := range w.basis.Reads {
+func (w *write) checkReads(ctx context.Context) error {
+	for _, read := range w.seen.Reads {
 		switch {
 		case read.Child == nil && w.child == nil:
 			continue
@@ -97,7 +97,7 @@ func (w *write) restoreSelectedLabels(ctx context.Context) error {
 	restored := w.config.labels()
 	maps.DeleteFunc(restored, func(name, want string) bool {
 		value, exists := w.child.Label(name)
-		return exists && value == want || !slices.Contains(w.basis.SelectedLabels, name)
+		return exists && value == want || !slices.Contains(w.seen.SelectedLabels, name)
 	})
 	if len(restored) == 0 || !w.owner.Controls(w.child) {
 		return nil

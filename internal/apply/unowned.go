@@ -29,8 +29,8 @@ func (w *write) noteFormerFields() {
 	}
 }
 
-// removeLeftovers follows an apply, and removes what that has left in such lists.
-func (w *write) removeLeftovers(ctx context.Context) error {
+// removeUnownedItems follows an apply, and removes what that has left in such lists.
+func (w *write) removeUnownedItems(ctx context.Context) error {
 	if w.formerFields == nil {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (w *write) removeLeftovers(ctx context.Context) error {
 		return err
 	}
 
-	completed := withLeftovers(w.config.fields, live, w.formerFields, owners.own)
+	completed := withUnownedItems(w.config.fields, live, w.formerFields, owners.own)
 	if reflect.DeepEqual(completed, w.config.fields) {
 		return nil
 	}
@@ -53,10 +53,10 @@ func (w *write) removeLeftovers(ctx context.Context) error {
 	return w.applyFields(ctx, w.config.fields)
 }
 
-// withLeftovers returns a copy of a map of the configuration, in which each list that
+// withUnownedItems returns a copy of a map of the configuration, in which each list that
 // has ceased to be atomic has its live value. former and present are the manager's
 // fields in that map.
-func withLeftovers(given map[string]any, live any, former, present *fieldpath.Set) map[string]any {
+func withUnownedItems(given map[string]any, live any, former, present *fieldpath.Set) map[string]any {
 	completed := maps.Clone(given)
 	for name, field := range given {
 		at := fieldpath.FieldNameElement(name)
@@ -64,7 +64,7 @@ func withLeftovers(given map[string]any, live any, former, present *fieldpath.Se
 
 		switch field := field.(type) {
 		case map[string]any:
-			completed[name] = withLeftovers(field, fieldOf(live, name), formerParts, parts)
+			completed[name] = withUnownedItems(field, fieldOf(live, name), formerParts, parts)
 		case []any:
 			liveItems, _ := fieldOf(live, name).([]any)
 			wasAtomic := former.Members.Has(at) && formerParts.Empty()
@@ -74,15 +74,15 @@ func withLeftovers(given map[string]any, live any, former, present *fieldpath.Se
 			if wasAtomic && !isAtomic && len(liveItems) > 0 {
 				completed[name] = liveItems
 			} else {
-				completed[name] = itemsWithLeftovers(field, liveItems, formerParts, parts)
+				completed[name] = withUnownedItemsInside(field, liveItems, formerParts, parts)
 			}
 		}
 	}
 	return completed
 }
 
-// itemsWithLeftovers is like withLeftovers, for the lists inside the items of a list.
-func itemsWithLeftovers(given, live []any, former, present *fieldpath.Set) []any {
+// withUnownedItemsInside is like withUnownedItems, for the lists inside the items of a list.
+func withUnownedItemsInside(given, live []any, former, present *fieldpath.Set) []any {
 	// The apply has put the manager's items into the order of the configuration.
 	items, ok := ownedItems(present, live)
 	if !ok || len(items) != len(given) {
@@ -92,7 +92,7 @@ func itemsWithLeftovers(given, live []any, former, present *fieldpath.Set) []any
 	completed := slices.Clone(given)
 	for i, item := range items {
 		if fields, isMap := given[i].(map[string]any); isMap {
-			completed[i] = withLeftovers(fields, item.value, former.WithPrefix(item.at), present.WithPrefix(item.at))
+			completed[i] = withUnownedItems(fields, item.value, former.WithPrefix(item.at), present.WithPrefix(item.at))
 		}
 	}
 	return completed

@@ -13,35 +13,35 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
-// Receipts remember what the server has made of the last configuration of each child.
+// LastWrites remember what the server has made of the last configuration of each child.
 // While a child is still that, the same configuration is not sent again, even if the
-// server or a webhook has stored something else than it says. A receipt names the child
+// server or a webhook has stored something else than it says. An entry names the child
 // by its content, because a webhook that stamps each write and a controller that answers
 // it would keep changing the version.
 //
-// Receipts serve one kind and one field manager, and are safe for concurrent use.
-type Receipts struct {
+// LastWrites serve one kind and one field manager, and are safe for concurrent use.
+type LastWrites struct {
 	Manager string
 
 	// These say how the children are cached.
 	GoType             reflect.Type
 	DropsManagedFields bool
 
-	// IsCached reports whether the cache has an object. The receipts of other objects are
-	// dropped whenever the number of receipts has doubled.
+	// IsCached reports whether the cache has an object. The entries of other objects are
+	// dropped whenever the number of entries has doubled.
 	IsCached func(watch.Key) bool
 
 	mu    sync.Mutex
-	byKey map[receiptKey]receipt
-	swept int // the number of receipts after the last sweep
+	byKey map[writeKey]lastWrite
+	swept int // the number of entries after the last sweep
 }
 
-type receiptKey struct {
+type writeKey struct {
 	watch.Key
 	isStatus bool
 }
 
-type receipt struct {
+type lastWrite struct {
 	config  digest // of the configuration or the status
 	content digest // of the response to the apply, or 0 if none was sent
 
@@ -50,18 +50,18 @@ type receipt struct {
 }
 
 // Add records the response to an apply.
-func (r *Receipts) Add(config *Config, applied *wire.Object) {
-	if r.DropsManagedFields {
+func (l *LastWrites) Add(config *Config, applied *wire.Object) {
+	if l.DropsManagedFields {
 		applied = applied.WithoutManagedFields()
 	}
-	r.store(receiptKey{Key: config.Key}, receipt{config: config.digest, content: r.contentOf(config, applied)})
+	l.store(writeKey{Key: config.Key}, lastWrite{config: config.digest, content: l.contentOf(config, applied)})
 }
 
 // NeedsNoWrite reports whether the owner controls a cached child, and applying a
 // configuration would not change it. It remembers a positive answer, so that the next
 // call for the same object need not compare again. typed is as for IsApplied.
-func (r *Receipts) NeedsNoWrite(config *Config, owner Owner, child *wire.Object, typed any) bool {
-	last := r.load(receiptKey{Key: config.Key}, config.digest)
+func (l *LastWrites) NeedsNoWrite(config *Config, owner Owner, child *wire.Object, typed any) bool {
+	last := l.load(writeKey{Key: config.Key}, config.digest)
 	if last.confirmed.Value() == child {
 		return true
 	}
@@ -69,27 +69,27 @@ func (r *Receipts) NeedsNoWrite(config *Config, owner Owner, child *wire.Object,
 	if !owner.Controls(child) {
 		return false
 	}
-	isUnchanged := last.content != 0 && last.content == r.contentOf(config, child)
-	if !isUnchanged && !config.IsApplied(r.Manager, child, typed) {
+	isUnchanged := last.content != 0 && last.content == l.contentOf(config, child)
+	if !isUnchanged && !config.IsApplied(l.Manager, child, typed) {
 		return false
 	}
 
 	last.confirmed = weak.Make(child)
-	r.store(receiptKey{Key: config.Key}, last)
+	l.store(writeKey{Key: config.Key}, last)
 	return true
 }
 
-// largeObject is the size from which it is worth a receipt not to look for the status again.
+// largeObject is the size from which it is worth an entry not to look for the status again.
 const largeObject = 4 << 10
 
 // HasStatus reports whether a cached object is that of a Status, and has the same status.
-func (r *Receipts) HasStatus(s *Status, cached *wire.Object) bool {
+func (l *LastWrites) HasStatus(s *Status, cached *wire.Object) bool {
 	if cached.Size() < largeObject {
 		return s.isStoredIn(cached)
 	}
 
-	key := receiptKey{Key: s.Key, isStatus: true}
-	last := r.load(key, digestOf([]any{string(s.object.GetUID()), s.status}))
+	key := writeKey{Key: s.Key, isStatus: true}
+	last := l.load(key, digestOf([]any{string(s.object.GetUID()), s.status}))
 	if last.confirmed.Value() == cached {
 		return true
 	}
@@ -98,28 +98,28 @@ func (r *Receipts) HasStatus(s *Status, cached *wire.Object) bool {
 	}
 
 	last.confirmed = weak.Make(cached)
-	r.store(key, last)
+	l.store(key, last)
 	return true
 }
 
 // contentOf returns a digest of all that an apply could change in a child, or 0 if the
 // child cannot be decoded.
-func (r *Receipts) contentOf(config *Config, child *wire.Object) digest {
+func (l *LastWrites) contentOf(config *Config, child *wire.Object) digest {
 	// If the cache has only a part, any new version may have drifted.
-	if r.GoType == metadataType || view.KindType(r.GoType) != nil {
+	if l.GoType == metadataType || view.KindType(l.GoType) != nil {
 		return digestOf([]any{child.UID(), child.ResourceVersion()})
 	}
 
 	// The Go type of a custom resource may lack some fields.
 	goType := unstructuredType
-	if protobuf.PlanFor(r.GoType).IsObject() {
-		goType = r.GoType
+	if protobuf.PlanFor(l.GoType).IsObject() {
+		goType = l.GoType
 	}
 	fields, err := fieldsAs(config.Kind, child, goType)
 	if err != nil {
 		return 0
 	}
-	owners, err := ownersOf(child, r.Manager)
+	owners, err := ownersOf(child, l.Manager)
 	if err != nil {
 		return 0
 	}
@@ -145,43 +145,43 @@ func valuesAt(given, live any) any {
 	return values
 }
 
-// load returns the receipt of an object, or an empty one if that is for another
+// load returns the entry of an object, or an empty one if that is for another
 // configuration.
-func (r *Receipts) load(key receiptKey, config digest) receipt {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if last := r.byKey[key]; last.config == config {
+func (l *LastWrites) load(key writeKey, config digest) lastWrite {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if last := l.byKey[key]; last.config == config {
 		return last
 	}
-	return receipt{config: config}
+	return lastWrite{config: config}
 }
 
-// minSweep is the number of receipts up to which none is dropped.
+// minSweep is the number of entries up to which none is dropped.
 const minSweep = 64
 
-func (r *Receipts) store(key receiptKey, latest receipt) {
-	var toCheck []receiptKey
-	r.mu.Lock()
-	if r.byKey == nil {
-		r.byKey = map[receiptKey]receipt{}
+func (l *LastWrites) store(key writeKey, latest lastWrite) {
+	var toCheck []writeKey
+	l.mu.Lock()
+	if l.byKey == nil {
+		l.byKey = map[writeKey]lastWrite{}
 	}
-	if len(r.byKey) > max(minSweep, 2*r.swept) {
-		toCheck = slices.Collect(maps.Keys(r.byKey))
-		r.swept = len(r.byKey) // so that no other call sweeps too
+	if len(l.byKey) > max(minSweep, 2*l.swept) {
+		toCheck = slices.Collect(maps.Keys(l.byKey))
+		l.swept = len(l.byKey) // so that no other call sweeps too
 	}
-	r.byKey[receiptKey{key.Clone(), key.isStatus}] = latest
-	r.mu.Unlock()
+	l.byKey[writeKey{key.Clone(), key.isStatus}] = latest
+	l.mu.Unlock()
 
 	if toCheck != nil {
-		r.drop(slices.DeleteFunc(toCheck, func(key receiptKey) bool { return r.IsCached(key.Key) }))
+		l.drop(slices.DeleteFunc(toCheck, func(key writeKey) bool { return l.IsCached(key.Key) }))
 	}
 }
 
-func (r *Receipts) drop(keys []receiptKey) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (l *LastWrites) drop(keys []writeKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, key := range keys {
-		delete(r.byKey, key)
+		delete(l.byKey, key)
 	}
-	r.swept = len(r.byKey)
+	l.swept = len(l.byKey)
 }
