@@ -29,7 +29,7 @@ func ExampleCache_Reconcile() {
 		if _, err := hark.Apply[corev1.ConfigMap](ctx, c, applycorev1.ConfigMap(site.Spec.Host, k.Namespace)); err != nil {
 			return hark.Result{}, err
 		}
-		return hark.Result{}, hark.Prune[corev1.ConfigMap](ctx, c, site.Spec.Host)
+		return hark.Result{}, hark.Prune[corev1.ConfigMap](ctx, c, hark.ControlledBy(site), site.Spec.Host)
 	}
 
 	ctx := context.Background()
@@ -163,16 +163,17 @@ spec:
 func TestCacheReconcile_takesTheKindOfACustomTypeFromItsConfiguration(t *testing.T) {
 	cache := cacheOf()
 	config := hark.Fields{"apiVersion": "example.com/v2", "kind": "Cert", "metadata": hark.Fields{"name": "web"}}
+	prune := func(c *hark.Cache) error { return hark.Prune[Certificate](t.Context(), c, hark.InNamespace("shop")) }
 	rig.Must(t, inReconcile(t, cache, func(c *hark.Cache) error {
 		rig.WantEqual(t, apierrors.IsNotFound(rig.ErrorOf(hark.Get[Certificate](t.Context(), c, web))), true)
-		return errors.Join(hark.Prune[Certificate](t.Context(), c), applying[Certificate](t, config)(c))
+		return errors.Join(prune(c), applying[Certificate](t, config)(c))
 	}))
 
 	untyped := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "example.com/v2", "kind": "Cert"}}
 	rig.Must(t, cache.Get(t.Context(), web, untyped))
 	rig.WantEqual(t, untyped.GetOwnerReferences()[0].APIVersion, "hark.test/v1")
 
-	rig.Must(t, inReconcile(t, cache, func(c *hark.Cache) error { return hark.Prune[Certificate](t.Context(), c) }))
+	rig.Must(t, inReconcile(t, cache, prune))
 	rig.WantEqual(t, len(must.Get(hark.List[Certificate](t.Context(), cache))), 0)
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/gocampus/hark/internal/manager"
 )
 
-// ListOption selects objects for List.
+// ListOption selects objects for List and Prune.
 type ListOption func(*listQuery)
 
 // listQuery is what the options of one call of List select. It wraps the
@@ -58,8 +58,8 @@ func MatchingLabelsSelector(selector labels.Selector) ListOption {
 }
 
 // ControlledBy selects the objects that have an owner reference to owner with
-// controller: true. For an owner that is a kube.View, pass a metav1.ObjectMeta
-// with its namespace and UID.
+// controller: true, and its children of a Watch.Detached. For an owner that is a
+// kube.View, pass a metav1.ObjectMeta with its namespace, name and UID.
 func ControlledBy(owner metav1.Object) ListOption {
 	return func(q *listQuery) { q.untyped.RequireOwner(owner) }
 }

@@ -233,7 +233,9 @@ func TestPrune_leavesNoPodsOfAJobBehind(t *testing.T) {
 	o.write("spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}")
 	o.catchUp()
 
-	rig.Must(t, o.inReconcile(func(ctx context.Context, c *hark.Cache) error { return hark.Prune[batchv1.Job](ctx, c) }))
+	rig.Must(t, o.inReconcile(func(ctx context.Context, c *hark.Cache) error {
+		return hark.Prune[batchv1.Job](ctx, c, hark.ControlledBy(h.owner))
+	}))
 	job := h.manifest("")
 	if err := h.admin.Get(t.Context(), client.ObjectKeyFromObject(job), job); !apierrors.IsNotFound(err) {
 		t.Errorf("the Job has the finalizers %v, and Get has returned %v", job.GetFinalizers(), err)

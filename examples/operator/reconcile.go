@@ -53,8 +53,6 @@ func (r reconciler) reconcile(
 		return hark.Result{}, err
 	}
 
-	// The budget comes first, because scaling changes its status, which would make
-	// its deletion fail with a conflict.
 	if err := r.reconcileBudget(ctx, c, site); err != nil {
 		return hark.Result{}, err
 	}
@@ -88,7 +86,7 @@ func (r reconciler) reconcileBudget(ctx context.Context, c *hark.Cache, site *Si
 		_, err := hark.Apply[policyv1.PodDisruptionBudget](ctx, c, desiredBudget(site))
 		return err
 	}
-	return hark.Prune[policyv1.PodDisruptionBudget](ctx, c)
+	return hark.Prune[policyv1.PodDisruptionBudget](ctx, c, hark.ControlledBy(site))
 }
 
 // isRolledOut reports whether d has exactly want pods, all up to date and ready.

@@ -66,7 +66,7 @@ func (l *LastWrites) NeedsNoWrite(config *Config, owner Owner, child *wire.Objec
 		return true
 	}
 
-	if !owner.Controls(child) {
+	if !owner.Controls(child) || owner.mustDetach(child) {
 		return false
 	}
 	isUnchanged := last.content != 0 && last.content == l.contentOf(config, child)

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/gocampus/hark/internal/encoding/codec"
@@ -20,17 +20,28 @@ import (
 // or nobody.
 var ErrNotOwned = errors.New("the object exists, and the reconciled object is not its controller")
 
-// An Owner is the object that controls a child.
-type Owner struct {
-	Kind   kube.Kind
-	Object *wire.Object
+// SharedAdvice ends the errors that an object which several owners want may cause.
+const SharedAdvice = "an object that several owners share is no child: write it with a client, and watch it with hark.Reads"
 
-	// Adopts says that the owner may adopt children of the kind: see hark.Watch.Adopt.
-	Adopts bool
+// An Owner is the object that controls the children of one kind.
+type Owner struct {
+	Kind      kube.Kind
+	Object    *wire.Object
+	ChildKind schema.GroupKind
+
+	// Adopts says that the owner may adopt children by AdoptLabels, or by all labels of
+	// their configurations if that is empty: see hark.Watch.Adopt.
+	Adopts      bool
+	AdoptLabels []string
+
+	// IsDetached says that the children get labels in place of an owner reference.
+	IsDetached bool
 }
 
 // Controls reports whether the owner is the controller of an object.
-func (o Owner) Controls(child *wire.Object) bool { return child.Owner().UID == o.Object.UID() }
+func (o Owner) Controls(child *wire.Object) bool {
+	return child.Owner().UID == o.Object.UID() || o.IsDetached && DetachedOwner(o.ChildKind, child) == o.labelValue()
+}
 
 // reference returns the owner reference that makes the owner a controller.
 func (o Owner) reference() metav1.OwnerReference {
@@ -45,10 +56,17 @@ func (o Owner) reference() metav1.OwnerReference {
 	}
 }
 
+// otherReferences returns the references of a child to all but the owner.
+func (o Owner) otherReferences(child *metav1.PartialObjectMetadata) []metav1.OwnerReference {
+	return slices.DeleteFunc(child.OwnerReferences, func(r metav1.OwnerReference) bool {
+		return string(r.UID) == o.Object.UID()
+	})
+}
+
 // waitsForChildren reports whether the owner is being deleted in the foreground. That
 // phase ends when its children are gone, even if other finalizers still hold it.
 func (o Owner) waitsForChildren() bool {
-	if !o.Object.Deleting() {
+	if !o.Object.Deleting() || o.IsDetached {
 		return false
 	}
 	owner, err := codec.As[metav1.PartialObjectMetadata](o.Object)
@@ -74,71 +92,20 @@ func (w *write) checkOwner() error {
 		return nil
 	}
 
-	switch controller := w.child.Owner(); {
+	controller, label := w.child.Owner(), DetachedOwner(w.owner.ChildKind, w.child)
+	switch {
 	case w.owner.Controls(w.child):
 		return nil
 	case controller.UID != "":
-		return fmt.Errorf("%w: it belongs to the %s %s with the UID %s",
-			ErrNotOwned, controller.Kind, controller.Name, controller.UID)
+		return fmt.Errorf("%w: it belongs to the %s %s with the UID %s (%s)",
+			ErrNotOwned, controller.Kind, controller.Name, controller.UID, SharedAdvice)
+	case label != "" && label != w.owner.labelValue():
+		return fmt.Errorf("%w: it belongs to the owner in its label %s=%s (%s)",
+			ErrNotOwned, OwnerLabel, label, SharedAdvice)
 	case !w.owner.Adopts:
-		return fmt.Errorf("%w: to keep it, add Adopt() to its hark.Owns or give it an owner reference, "+
-			"and otherwise delete it", ErrNotOwned)
+		return fmt.Errorf("%w: to keep it as a child, add Adopt() to its Watch, and otherwise delete it (%s)",
+			ErrNotOwned, SharedAdvice)
 	default:
 		return w.checkOrphan()
 	}
-}
-
-// checkOrphan returns an error unless the child, which has no controller, may be adopted.
-// The rule is that of a ReplicaSet, with the labels of the configuration as the selector.
-func (w *write) checkOrphan() error {
-	labels := w.config.labels()
-	var differing []string
-	for name, want := range labels {
-		if value, exists := w.child.Label(name); !exists || value != want {
-			differing = append(differing, name)
-		}
-	}
-	slices.Sort(differing)
-
-	switch {
-	case w.child.UID() == w.owner.Object.UID():
-		return notAdopted("it is the reconciled object")
-	case w.child.Deleting():
-		return notAdopted("it is being deleted")
-	case w.owner.Object.Deleting():
-		return notAdopted("the owner is being deleted")
-	case len(labels) == 0:
-		return notAdopted("the configuration has no label by which to recognize it")
-	case len(differing) > 0:
-		return notAdopted("these labels differ from the configuration: " + strings.Join(differing, ", "))
-	}
-	return nil
-}
-
-func notAdopted(reason string) error {
-	return fmt.Errorf("%w: it is not adopted, because %s", ErrNotOwned, reason)
-}
-
-// adopt makes the owner the controller of the child, and changes nothing else.
-func (w *write) adopt(ctx context.Context) error {
-	metadata, err := w.metadataOf(ctx, w.child)
-	if err != nil {
-		return err
-	}
-
-	// The deletion of the owner may be what has released the child, and the cache may not
-	// show that yet. The garbage collector would then delete the adopted child.
-	present, err := w.client.fetchOwner(ctx, w.owner, metadataOnly)
-	if err != nil {
-		return err
-	}
-	if present == nil || present.Deleting() {
-		return notAdopted("the owner has been deleted")
-	}
-
-	controller := w.owner.reference()
-	others := slices.DeleteFunc(metadata.OwnerReferences, func(r metav1.OwnerReference) bool {
-		return r.UID == controller.UID
-	})
-	return w.advance(w.replace(ctx, w.child, map[string]any{"/metadata/ownerReferences": append(others, controller)}))
 }

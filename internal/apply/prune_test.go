@@ -35,7 +35,7 @@ func testPruning(t *testing.T, test func(*family)) {
 						return err
 					}
 				}
-				return hark.Prune[corev1.Secret](ctx, c, append(slices.Collect(maps.Keys(parent.Data)), "default/x")...)
+				return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), append(slices.Collect(maps.Keys(parent.Data)), "default/x")...)
 			})
 			f.startWith(hark.ManagerOptions{Cache: hark.CacheOptions{DropManagedFields: dropsManagedFields}})
 			test(f)
@@ -54,7 +54,7 @@ func (f *family) wantSecrets(want ...string) {
 	rig.WantEqual(f.t, names, want)
 }
 
-func TestPrune_deletesOnlyTheAppliedChildrenThatAreNotNamed(t *testing.T) {
+func TestPrune_deletesTheChildrenThatAreNotNamedWhoeverHasWrittenThem(t *testing.T) {
 	testPruning(t, func(f *family) {
 		created := rig.Secret("default", "created", "")
 		created.OwnerReferences = []metav1.OwnerReference{
@@ -63,11 +63,11 @@ func TestPrune_deletesOnlyTheAppliedChildrenThatAreNotNamed(t *testing.T) {
 		rig.Must(f.t, f.Create(f.t.Context(), created))
 		rig.Must(f.t, f.Create(f.t.Context(), rig.ConfigMap("b", "sibling", "")))
 		rig.Settle(time.Second)
-		f.wantSecrets("created", "sibling", "x", "y")
+		f.wantSecrets("sibling", "x", "y")
 
 		f.change(f.parent, func() { f.parent.Data = nil })
 		rig.Must(f.t, *f.failure.Load())
-		f.wantSecrets("created", "sibling", "x")
+		f.wantSecrets("sibling", "x")
 	})
 }
 
@@ -127,7 +127,7 @@ func TestPrune_deletesAfterTheReconcileHasWrittenToItsOwner(t *testing.T) {
 						if err := writeOwner(ctx, c, api, s); err != nil {
 							return hark.Result{}, err
 						}
-						return hark.Result{}, hark.Prune[corev1.Secret](ctx, c)
+						return hark.Result{}, hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(s))
 					},
 				}))
 				rig.Settle(time.Second)
@@ -155,7 +155,7 @@ func testPruningAfterAStamp[Parent any](t *testing.T) {
 		reconcile := func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *Parent) (hark.Result, error) {
 			_, applyErr := hark.Apply[corev1.Secret](ctx, c, applycore.Secret("x", ""))
 			stampErr := f.Change(ctx, f.parent, func() { f.parent.Annotations = map[string]string{"checked": "1"} })
-			f.failure.Store(new(errors.Join(applyErr, stampErr, hark.Prune[corev1.Secret](ctx, c))))
+			f.failure.Store(new(errors.Join(applyErr, stampErr, hark.Prune[corev1.Secret](ctx, c, hark.InNamespace("default")))))
 
 			// Only the first reconcile counts.
 			<-ctx.Done()

@@ -77,7 +77,7 @@ func (w *write) checkReads(ctx context.Context) error {
 			continue
 		case read.Child == nil:
 			return cmp.Or(w.restoreSelectedLabels(ctx),
-				w.conflict("this reconcile has not found the child, which is new or outside of the selector"))
+				w.conflict("this reconcile has not found the child: it is new or outside of the selector, or the read has failed"))
 		case w.child == nil || w.child.UID() != read.Child.UID():
 			return w.conflict("the child has been deleted since this reconcile read it")
 		case w.child.Version() == read.Child.Version():

@@ -42,8 +42,18 @@ func (w *write) takeOver(ctx context.Context) (*wire.Object, error) {
 	return taken, nil
 }
 
-// takeOverIn makes the manager the only owner of its fields, apart from other appliers.
+// takeOverIn takes the fields over in one state of the child. The owner reference goes
+// last, because it shows who has created the child.
 func (w *write) takeOverIn(ctx context.Context, child *wire.Object) (*wire.Object, error) {
+	child, err := w.takeFields(ctx, child)
+	if err != nil {
+		return nil, err
+	}
+	return w.detach(ctx, child)
+}
+
+// takeFields makes the manager the only owner of its fields, apart from other appliers.
+func (w *write) takeFields(ctx context.Context, child *wire.Object) (*wire.Object, error) {
 	owners, err := ownersOf(child, w.manager)
 	if err != nil || !owners.needsTakeover() {
 		return child, err

@@ -15,6 +15,8 @@ import (
 type Refusals struct {
 	mu     sync.Mutex
 	newest *watch.NotYetError // the one whose cause began last
+
+	failedFetch error // the last one
 }
 
 type refusalsKey struct{}
@@ -54,4 +56,25 @@ func (r *Refusals) Newest() *watch.NotYetError {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.newest
+}
+
+// NoteFailedFetch records the error of a read whose request has failed. It does nothing if
+// r is nil.
+func (r *Refusals) NoteFailedFetch(err error) {
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.failedFetch = err
+}
+
+// Unanswered returns the error of a read that was refused or whose request has failed, or nil.
+func (r *Refusals) Unanswered() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.newest != nil {
+		return r.newest
+	}
+	return r.failedFetch
 }

@@ -4,14 +4,12 @@ import (
 	"slices"
 	"sync"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/internal/apply"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
-	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/reads"
 	"github.com/gocampus/hark/watch"
 )
@@ -42,10 +40,10 @@ type seenChild struct {
 	isOnlyListed bool
 }
 
-// noteGet must be called with the result of each read by name.
-func (s *seenChildren) noteGet(watched *watchedKind, key watch.Key, found *wire.Object, err error) {
-	isAnswer := err == nil || apierrors.IsNotFound(err)
-	if s == nil || !isAnswer || len(watched.forms) == 0 {
+// noteGet must be called with the result of each read by name. A failure counts as "not
+// found", because the reconcile may take it for that.
+func (s *seenChildren) noteGet(watched *watchedKind, key watch.Key, found *wire.Object) {
+	if s == nil || len(watched.forms) == 0 {
 		return
 	}
 
@@ -82,6 +80,20 @@ func (s *seenChildren) noteList(q *Query, found []*wire.Object) {
 		if _, ok := s.find(at); !ok {
 			s.set(at, seenChild{object: object, isOnlyListed: true})
 		}
+	}
+}
+
+// noteWithheld must be called with the objects that a read has found, but has not returned,
+// for example because one could not be decoded. They count as "not found" too.
+func (s *seenChildren) noteWithheld(watched *watchedKind, objects ...*wire.Object) {
+	if s == nil || len(watched.forms) == 0 {
+		return
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, object := range objects {
+		s.set(seenKey{watched, object.Key()}, seenChild{})
 	}
 }
 
@@ -144,8 +156,28 @@ func (s *seenChildren) of(watched *watchedKind, config *apply.Config, cached *wi
 	return seen
 }
 
+// hasMissed reports whether the reconcile has looked for a cached child, by its name or by a
+// list that would return it now, and has not found it.
+func (s *seenChildren) hasMissed(watched *watchedKind, child *wire.Object) bool {
+	isMissed := false
+	for _, form := range watched.forms {
+		s.mu.Lock()
+		seen, isSeen := s.find(seenKey{form, child.Key()})
+		lists := s.lists[form]
+		s.mu.Unlock()
+		if seen.object != nil && !seen.object.HasOtherUID(child) {
+			return false
+		}
+
+		// The watch of another Go type may never have the child.
+		hasLooked := isSeen || wouldList(form, lists, nil, child)
+		isMissed = isMissed || hasLooked && form.selects(child)
+	}
+	return isMissed
+}
+
 // wouldList reports whether a child belongs into the result of one of some lists, so
-// that its absence there says "not found".
+// that its absence there says "not found". config is needed only if cached is nil.
 func wouldList(watched *watchedKind, lists []*reads.Query, config *apply.Config, cached *wire.Object) bool {
 	if cached != nil {
 		return slices.ContainsFunc(lists, func(q *reads.Query) bool {
@@ -158,8 +190,7 @@ func wouldList(watched *watchedKind, lists []*reads.Query, config *apply.Config,
 	// counts as matching.
 	metadata := map[string]any{"metadata": config.Fields()["metadata"]}
 	child, err := codec.Encode(&unstructured.Unstructured{Object: metadata})
-	return err == nil &&
-		slices.ContainsFunc(watched.informers, func(i *factory.Shared) bool { return isSelected(child, i) }) &&
+	return err == nil && watched.selects(child) &&
 		slices.ContainsFunc(lists, func(q *reads.Query) bool { return q.MatchesMetadata(child) })
 }
 

@@ -41,12 +41,19 @@ type staticSource interface {
 	// writableKindOf is like kindOf, but the kind can be written. content is the
 	// configuration or the object of the write, or nil for a deletion.
 	writableKindOf(c *Cache, t reflect.Type, content any) (*watchedKind, error)
+
+	// reconciledOwner returns the object with a UID if it has been reconciled, or else nil.
+	reconciledOwner(uid string) *detachedOwner
 }
 
 // NewStaticCache returns a Cache that holds copies of the given objects. It fails
 // if an object cannot be encoded, or is given twice.
 func NewStaticCache(objects []runtime.Object, indexes []Index) (*Cache, error) {
-	given := &staticObjects{indexes: indexes, served: map[schema.GroupVersionKind]*servedKind{}}
+	given := &staticObjects{
+		indexes:    indexes,
+		served:     map[schema.GroupVersionKind]*servedKind{},
+		reconciled: map[string]*detachedOwner{},
+	}
 	type identity struct {
 		goType reflect.Type // only if the kind is unknown
 		gvk    schema.GroupVersionKind
@@ -103,6 +110,9 @@ type staticObjects struct {
 	objects []staticObject
 	server  *testserver.Server // nil until it is needed
 	served  map[schema.GroupVersionKind]*servedKind
+
+	// reconciled holds the objects of all reconciles so far, by their UIDs.
+	reconciled map[string]*detachedOwner
 }
 
 // A staticReader is the staticSource of the Cache that NewStaticCache returns, or
@@ -110,7 +120,7 @@ type staticObjects struct {
 type staticReader struct {
 	*staticObjects
 
-	// watches are those of the reconcile. Only their option Adopt matters.
+	// watches are those of the reconcile. Only their options Adopt and Detached matter.
 	watches []Watch
 
 	// known is nil outside of a reconcile. It keeps the served kinds, by which
@@ -224,14 +234,14 @@ func hasNamespaces(objects []*wire.Object) bool {
 
 // newKind returns a kind that counts as watched with hark.Owns.
 func (r *staticReader) newKind(c *Cache, t reflect.Type, kind kube.Kind, objects *staticKind) *watchedKind {
-	adopts := slices.ContainsFunc(r.watches, func(w Watch) bool {
-		return w.Adopt && w.GoType == t && (w.GVK.Empty() || w.GVK == kind.GVK)
+	watches := slices.DeleteFunc(slices.Clone(r.watches), func(w Watch) bool {
+		return w.GoType != t || !w.GVK.Empty() && w.GVK != kind.GVK
 	})
 	watched := &watchedKind{
 		goType:  t,
 		kind:    kind,
 		objects: objects,
-		watches: []Watch{{Owns: true, Adopt: adopts}},
+		watches: append(watches, Watch{Owns: true}),
 		lastWrites: &apply.LastWrites{
 			Manager:  staticFieldManager,
 			GoType:   t,

@@ -86,7 +86,12 @@ func (s *staticObjects) beginReconcile(
 	named, _ := headerOf(object)
 
 	r := &staticReader{staticObjects: s, watches: watches, known: map[staticForm]*watchedKind{}}
-	c := &Cache{cacheState: s.newState(r), reconcile: new(controller.Reconcile), seen: new(seenChildren)}
+	c := &Cache{
+		cacheState: s.newState(r),
+		reconcile:  new(controller.Reconcile),
+		seen:       new(seenChildren),
+		refusals:   new(factory.Refusals),
+	}
 	t := reflect.TypeOf(object).Elem()
 	primary, err := r.kindToWrite(new(c.OfKind(cmp.Or(chosenKind, named))), t, named, raw.Key().Namespace != "")
 	if err != nil {
@@ -98,7 +103,20 @@ func (s *staticObjects) beginReconcile(
 		return nil, err
 	}
 	c.object, err = primary.objects.Get(ctx, c.reader, raw.Key())
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reconciled[c.object.UID()] = c.detachedOwnerOf(c.object)
+	return c, nil
+}
+
+func (s *staticObjects) reconciledOwner(uid string) *detachedOwner {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reconciled[uid]
 }
 
 // headerOf returns the kind and the namespace that an object or a configuration names.

@@ -170,7 +170,7 @@ func keepExtra(ctx context.Context, c *hark.Cache, pod *corev1.Pod) error {
 	if wantsExtra(pod) {
 		return rig.ErrorOf(hark.Apply[corev1.ConfigMap](ctx, c, newChild(extraName(pod))))
 	}
-	return hark.Prune[corev1.ConfigMap](ctx, c, pod.Name)
+	return hark.Prune[corev1.ConfigMap](ctx, c, hark.ControlledBy(pod), pod.Name)
 }
 
 // getChild and listChild return an empty child if they find none.
