@@ -8,15 +8,13 @@ type digest uint64
 
 var seed = maphash.MakeSeed()
 
-// digestOf returns the digest of a tree. A field that is null counts as absent.
+// digestOf returns the digest of a tree.
 func digestOf(value any) digest {
 	switch value := value.(type) {
 	case map[string]any:
 		var sum digest // which does not depend on the order
 		for name, field := range value {
-			if field != nil {
-				sum += combine(digest(maphash.Comparable(seed, name)), digestOf(field))
-			}
+			sum += combine(digest(maphash.Comparable(seed, name)), digestOf(field))
 		}
 		return combine('{', sum)
 	case []any:

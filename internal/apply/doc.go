@@ -3,20 +3,21 @@
 //
 // A child is written only if the cache leaves a doubt that it is right:
 //
-//	config.go    completes the user's configuration
-//	lastwrite.go remembers what the server has made of it
-//	match.go     compares it with the cached child and its managedFields
+//	config.go     completes the user's configuration, with convert.go and nulls.go
+//	lastwrite.go  remembers what the server has made of it
+//	match.go      compares it with the cached child and its managedFields
 //
 // Client.Apply in write.go then takes these steps. Most writes need only the apply.
 //
-//	owner.go     checks that the owner controls the child, or adopts it
-//	seen.go      checks that the child is still what the reconcile has read
-//	dropped.go   prepares the fields that an apply would not drop as users expect
-//	             (the apply)
-//	repair.go    removes the fields that contradict the configuration, after a 422
-//	emptied.go   writes by a patch what the server refuses to empty by an apply
-//	unowned.go   removes the items that a change of the CRD has left without an owner
-//	takeover.go  makes the field manager the owner of what it has applied
+//	owner.go      checks that the owner controls the child, which adopt.go can bring about
+//	seen.go       checks that the child is still what the reconcile has read
+//	dropped.go    prepares the fields that an apply would not drop as users expect
+//	              (the apply)
+//	repair.go     writes by a patch what no apply can write, with merge.go and rivals.go
+//	refusal.go    names the other writers' fields that a lasting 422 points to
+//	unowned.go    removes the items that a change of the CRD has left without an owner
+//	takeover.go   makes the field manager the owner of what it has applied
 //
-// prune.go deletes children, and status.go writes a status. client.go has the requests.
+// detached.go has the labels that take the place of an owner reference. prune.go deletes
+// children, and status.go writes a status. client.go has the requests.
 package apply

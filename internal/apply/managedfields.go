@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
@@ -127,6 +128,29 @@ func pathOf(names ...string) (path fieldpath.Path) {
 		path = append(path, fieldpath.FieldNameElement(name))
 	}
 	return path
+}
+
+// below returns a path with one more element.
+func below(path fieldpath.Path, e fieldpath.PathElement) fieldpath.Path {
+	return append(slices.Clip(path), e)
+}
+
+// nameOf returns a path as people read it.
+func nameOf(path fieldpath.Path) string { return strings.TrimPrefix(path.String(), ".") }
+
+// lastName returns the name of the last field in a path. For an item, that is its list.
+func lastName(path fieldpath.Path) string {
+	for _, e := range slices.Backward(path) {
+		if e.FieldName != nil {
+			return *e.FieldName
+		}
+	}
+	return ""
+}
+
+// hasPartOf reports whether a set has a field, or anything inside of it.
+func hasPartOf(set *fieldpath.Set, path fieldpath.Path) bool {
+	return set.Has(path) || !setBelow(set, path).Empty()
 }
 
 // setBelow returns the fields of a set that are below a path, relative to it.

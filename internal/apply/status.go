@@ -3,10 +3,12 @@ package apply
 import (
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -56,21 +58,35 @@ func NewStatus(object metav1.Object, kind kube.Kind) (*Status, error) {
 // it can, it does not look at the spec, which may be large.
 func statusOf(object any) (any, error) {
 	if untyped, ok := object.(*unstructured.Unstructured); ok {
-		return treeOf(reflect.ValueOf(untyped.Object["status"]), 0)
+		return treeOf(untyped.Object["status"])
+	}
+	tree, err := treeOf(withOnlyStatus(object))
+	if status := fieldOf(tree, "status"); status != (absent{}) {
+		return status, err
+	}
+	return nil, err
+}
+
+// withOnlyStatus returns a pointer to a struct that has only the status of an object, with
+// the same tag. It returns the object if that has no such field, or encodes itself.
+func withOnlyStatus(object any) any {
+	switch object.(type) {
+	case json.Marshaler, jsonv2.MarshalerTo:
+		return object
+	}
+	v := reflect.ValueOf(object).Elem()
+	if v.Kind() != reflect.Struct {
+		return object
 	}
 
-	v := reflect.ValueOf(object).Elem()
-	plan := planOf(v.Type())
-	if !plan.isPlain {
-		fields, err := fieldsOf(object)
-		return fields["status"], err
-	}
-	for _, field := range plan.fields {
-		if field.name == "status" && !field.omits(v.FieldByIndex(field.index)) {
-			return treeOf(v.FieldByIndex(field.index), 0)
+	for field, value := range v.Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name == "status" && field.IsExported() {
+			only := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "Status", Type: field.Type, Tag: field.Tag}}))
+			only.Elem().Field(0).Set(value)
+			return only.Interface()
 		}
 	}
-	return nil, nil
+	return object
 }
 
 // statusMask selects the status of an object in JSON.

@@ -1,0 +1,176 @@
+package apply
+
+import (
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+// This file lists all that Apply ever removes of other writers. Two fields are rivals if the
+// Kubernetes API refuses them together. A field that guards something, such as a limit or
+// loadBalancerSourceRanges, does not belong here even then. A missing row only leaves the
+// server's error to a person.
+//
+// TestRivals in e2e/conformance has a case for each row.
+
+// A rivalRule returns the names of the fields of a map that cannot stay. It may also return
+// names that the configuration sets or that the map lacks, which are ignored.
+type rivalRule func(m mapStates) []string
+
+// mapStates holds one map of the configuration, of the child, and of their merge.
+type mapStates struct{ given, live, merged map[string]any }
+
+// rivalRules are those of one kind, by the name of the field that holds the map.
+type rivalRules map[string]rivalRule
+
+var podRules = rivalRules{
+	"containers":      withoutHandler("livenessProbe", "readinessProbe", "startupProbe"),
+	"initContainers":  withoutHandler("livenessProbe", "readinessProbe", "startupProbe"),
+	"lifecycle":       withoutHandler("postStart", "preStop"),
+	"livenessProbe":   oneHandler,
+	"readinessProbe":  oneHandler,
+	"startupProbe":    oneHandler,
+	"postStart":       oneHandler,
+	"preStop":         oneHandler,
+	"env":             oneOf("value", "valueFrom"),
+	"valueFrom":       oneSource,
+	"volumes":         oneSource,
+	"volumeMounts":    oneOf("subPath", "subPathExpr"),
+	"resourceClaims":  oneOf("resourceClaimName", "resourceClaimTemplateName"),
+	"seccompProfile":  onlyWithType("localhostProfile", "Localhost"),
+	"appArmorProfile": onlyWithType("localhostProfile", "Localhost"),
+}
+
+var (
+	serviceKind  = schema.GroupKind{Kind: "Service"}
+	webhookRules = rivalRules{"clientConfig": oneOf("url", "service")}
+)
+
+// rulesByKind has all kinds that can have rivals. For their ports, see editedPort.
+var rulesByKind = map[schema.GroupKind]rivalRules{
+	{Group: "apps", Kind: "Deployment"}:  podRules.with("strategy", oneStrategy),
+	{Group: "apps", Kind: "StatefulSet"}: podRules.with("updateStrategy", oneStrategy),
+	{Group: "apps", Kind: "DaemonSet"}:   podRules, // it may have a rollingUpdate with any type
+	{Group: "apps", Kind: "ReplicaSet"}:  podRules,
+	{Group: "batch", Kind: "CronJob"}:    podRules,
+	{Kind: "ReplicationController"}:      podRules,
+	{Kind: "PodTemplate"}:                podRules,
+	serviceKind:                          {},
+
+	{Group: "policy", Kind: "PodDisruptionBudget"}: {"spec": oneOf("minAvailable", "maxUnavailable")},
+	{Group: "networking.k8s.io", Kind: "Ingress"}: {
+		"defaultBackend": oneOf("service", "resource"),
+		"port":           oneOf("name", "number"),
+	},
+	{Group: "admissionregistration.k8s.io", Kind: "MutatingWebhookConfiguration"}:   webhookRules,
+	{Group: "admissionregistration.k8s.io", Kind: "ValidatingWebhookConfiguration"}: webhookRules,
+}
+
+// listKeysOf returns the fields that identify the items of a list on the way to a rival, or
+// nil. They are needed only if nobody owns an item, because managedFields show them too.
+func listKeysOf(kind schema.GroupKind, list string) []string {
+	if rulesByKind[kind] == nil {
+		return nil
+	}
+	switch list {
+	case "containers", "initContainers", "env", "volumes", "resourceClaims", "webhooks":
+		return []string{"name"}
+	case "volumeMounts":
+		return []string{"mountPath"}
+	case "ports":
+		if kind == serviceKind {
+			return []string{"port", "protocol"}
+		}
+		return []string{"containerPort", "protocol"}
+	}
+	return nil
+}
+
+func (r rivalRules) with(name string, rule rivalRule) rivalRules {
+	r = maps.Clone(r)
+	r[name] = rule
+	return r
+}
+
+// oneOf is for a map that may have only one of some fields. An empty string counts as absent.
+func oneOf(members ...string) rivalRule {
+	return func(m mapStates) []string {
+		isGiven := func(name string) bool { return m.given[name] != nil && m.given[name] != "" }
+		if slices.ContainsFunc(members, isGiven) {
+			return members
+		}
+		return nil
+	}
+}
+
+var oneHandler = oneOf("exec", "httpGet", "tcpSocket", "grpc", "sleep")
+
+// oneSource is for a map that may have only one field beside its name.
+func oneSource(m mapStates) []string {
+	sources := slices.DeleteFunc(slices.Sorted(maps.Keys(m.merged)), func(name string) bool { return name == "name" })
+	return oneOf(sources...)(m)
+}
+
+// onlyWithType is for a field that needs a certain value in the field "type" beside it.
+func onlyWithType(name, needed string) rivalRule {
+	return func(m mapStates) []string {
+		if given, _ := m.given["type"].(string); given != "" && given != needed {
+			return []string{name}
+		}
+		return nil
+	}
+}
+
+// oneStrategy is like onlyWithType, but the type may go too, since its default is the needed one.
+func oneStrategy(m mapStates) []string {
+	if m.given["rollingUpdate"] != nil && m.merged["type"] != "RollingUpdate" {
+		return []string{"type"}
+	}
+	return onlyWithType("rollingUpdate", "RollingUpdate")(m)
+}
+
+// withoutHandler is for a map that holds probes or hooks. If the configuration drops the
+// handler of one, the rest of it cannot stay either, such as an edited timeout.
+func withoutHandler(names ...string) rivalRule {
+	return func(m mapStates) []string {
+		return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			return !hasHandler(m.live[name]) || hasHandler(m.merged[name])
+		})
+	}
+}
+
+func hasHandler(probe any) bool {
+	has := func(path ...string) bool { return fieldOf(probe, path...) != absent{} }
+	return has("exec") || has("sleep") || has("httpGet", "port") || has("tcpSocket", "port") || has("grpc", "port")
+}
+
+// editedPort takes a port of the child whose number and protocol no given port has. It
+// returns the index of the given port that this one is an edit of, or -1. The names of ports
+// are unique, and a Service's port may lack one only if it is the only port.
+func editedPort(kind schema.GroupKind, port any, given []any, isOnly bool) int {
+	if rulesByKind[kind] == nil {
+		return -1
+	}
+	name, _ := fieldOf(port, "name").(string)
+	return slices.IndexFunc(given, func(other any) bool {
+		otherName, _ := fieldOf(other, "name").(string)
+		if name == "" || otherName == "" {
+			return kind == serviceKind && isOnly
+		}
+		return name == otherName
+	})
+}
+
+// withNodePort returns the only port of a Service with the nodePort of the one that it
+// replaces. The server keeps that only if the two have the same name.
+func withNodePort(port, replaced any) any {
+	fields, isMap := port.(map[string]any)
+	nodePort := fieldOf(replaced, "nodePort")
+	if !isMap || fields["nodePort"] != nil || nodePort == (absent{}) {
+		return port
+	}
+	fields = maps.Clone(fields)
+	fields["nodePort"] = nodePort
+	return fields
+}
