@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
+	"k8s.io/client-go/kubernetes/scheme"
 )
 
 // fieldsOf returns the JSON of an object as a new tree, in which integers are exact.
@@ -46,6 +48,13 @@ func contentOrSelf(object any) any {
 		return untyped.UnstructuredContent()
 	}
 	return object
+}
+
+// isBuiltInKind reports whether client-go has a Go type for a kind. Programs add their own
+// types to its scheme too.
+func isBuiltInKind(kind schema.GroupVersionKind) bool {
+	goType := scheme.Scheme.AllKnownTypes()[kind]
+	return goType != nil && isBuiltInType(goType)
 }
 
 // isBuiltInType reports whether t is the type of a built-in kind, or of its configuration.

@@ -45,16 +45,35 @@ type lastWrite struct {
 	config  digest // of the configuration or the status
 	content digest // of the response to the apply, or 0 if none was sent
 
+	// owner is the key of the reconcile that has sent the apply.
+	owner watch.Key
+
 	// confirmed is the last cached object that was found to need no write.
 	confirmed weak.Pointer[wire.Object]
 }
 
-// Add records the response to an apply.
-func (l *LastWrites) Add(config *Config, applied *wire.Object) {
+// Forget must be called before a child is written. The write may succeed although its
+// response is lost, and without managedFields the child does not show which labels it has set.
+func (l *LastWrites) Forget(child watch.Key) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.byKey, writeKey{Key: child})
+}
+
+// ForgetOwners is like Forget, for the children of the owners that another replica may
+// reconcile from now on.
+func (l *LastWrites) ForgetOwners(matches func(owner watch.Key) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.byKey, func(_ writeKey, last lastWrite) bool { return last.content != 0 && matches(last.owner) })
+}
+
+// Add records the response to an apply. owner must not keep an object in memory.
+func (l *LastWrites) Add(config *Config, owner watch.Key, applied *wire.Object) {
 	if l.DropsManagedFields {
 		applied = applied.WithoutManagedFields()
 	}
-	l.store(writeKey{Key: config.Key}, lastWrite{config: config.digest, content: l.contentOf(config, applied)})
+	l.store(writeKey{Key: config.Key}, lastWrite{config: config.digest, content: l.contentOf(config, applied), owner: owner})
 }
 
 // NeedsNoWrite reports whether the owner controls a cached child, and applying a

@@ -12,7 +12,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/kubernetes/scheme"
 )
 
 // A null in the JSON of a configuration has one of two origins. Most are what has become of a
@@ -72,10 +71,7 @@ func nullReplacements(given any) (map[jsontext.Pointer]any, error) {
 
 // dropMeaninglessNulls removes the nulls that no server would store.
 func dropMeaninglessNulls(fields map[string]any, kind schema.GroupVersionKind) {
-	// Programs add their own types to this scheme too.
-	goType := scheme.Scheme.AllKnownTypes()[kind]
-	isBuiltIn := goType != nil && isBuiltInType(goType)
-
+	isBuiltIn := isBuiltInKind(kind)
 	visitNulls(fields, "", func(parent map[string]any, name string, at jsontext.Pointer) {
 		isOutsideOfSpec := at.Parent() == "" || jsontext.Pointer("/status").Contains(at)
 

@@ -57,9 +57,10 @@ func patternOf(path fieldpath.Path) pattern {
 	return pattern(strings.Join(names, "."))
 }
 
-// isIn reports whether p is another pattern, or is inside of it.
+// isIn reports whether p is another pattern, or is inside of it. Some errors of the server
+// spell a field as in Go, such as spec.LoadBalancerSourceRanges.
 func (p pattern) isIn(other pattern) bool {
-	return other == "" || strings.HasPrefix(string(p)+".", string(other)+".")
+	return other == "" || strings.HasPrefix(strings.ToLower(string(p))+".", strings.ToLower(string(other))+".")
 }
 
 // isBeside reports whether p is in the same map as another pattern, at any depth.

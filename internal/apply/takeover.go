@@ -79,13 +79,15 @@ func (o *fieldOwners) mustGiveUp(e entry) bool {
 	return e.isUpdate() && !e.set.Intersection(o.own).Empty()
 }
 
-// isCreator reports whether an entry stands for the creation of the child, or for an
-// update by this controller. managedFields do not say so, but the creator has set the
-// owner reference. An adopted child has lost that, and was recognized by its labels.
+// isCreator reports whether an entry stands for the creation of the child, or for an update
+// by this controller. managedFields do not say so. But in a custom resource, the creator owns
+// the spec itself. Elsewhere it has set the owner reference together with some of the
+// manager's spec, unlike an admin who has only handed the child over. A label proves nothing.
 func (w *write) isCreator(e entry, own *fieldpath.Set) bool {
+	spec := pathOf(w.config.specName())
 	reference := append(pathOf("metadata", "ownerReferences"), fieldpath.KeyElementByFields("uid", w.owner.Object.UID()))
-	hasLabel := !setBelow(e.set.Intersection(own), pathOf("metadata", "labels")).Empty()
-	return e.Manager == w.manager || e.set.Has(reference) || w.owner.Adopts && hasLabel
+	sharesSpec := !setBelow(e.set.Intersection(own), spec).Empty()
+	return e.Manager == w.manager || e.set.Has(spec) || e.set.Has(reference) && sharesSpec
 }
 
 // possibleDefaults returns those of a creator's fields that the server may have added.
