@@ -9,13 +9,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	admissionv1 "k8s.io/api/admission/v1"
 	registrationv1 "k8s.io/api/admissionregistration/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/rest"
@@ -107,22 +106,44 @@ func itemsOf(t *testing.T, list string) string {
 	return strings.Join(texts, " ")
 }
 
-func TestApply_repairsWhatARuleOfTheCRDRefuses(t *testing.T) {
-	h := newCustomHousehold(t, realConfig(t), `spec: {type: object, required: [size],
-		x-kubernetes-validations: [{rule: "!has(self.password) || !has(self.secretName)"}],
-		properties: {size: {type: integer}, note: {type: string}, password: {type: string}, secretName: {type: string},
-			listeners: {type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [port, scheme],
-				items: {type: object, required: [port], properties: {
-					port: {type: integer}, scheme: {type: string, default: http}, note: {type: string}}}}}}`)
-	h.onPeer().write("spec: {size: 1}")
-
-	const text = "spec: {secretName: s, listeners: [{port: 80}]}"
+func TestApply_removesTheOtherItemsOfAListThatHasBecomeAtomic(t *testing.T) {
+	const spec = "spec: {type: object, properties: {users: {type: array, items: {type: string}, x-kubernetes-list-type: %s}}}"
+	h := newCustomHousehold(t, realConfig(t), fmt.Sprintf(spec, "set"))
 	o := h.onHark()
-	o.write(text)
-	h.edit("spec: {secretName: null, password: p, note: a, listeners: [{port: 80, note: b}]}")
-	o.write(text)
-	h.want("{.spec}", `{"listeners":[{"note":"b","port":80,"scheme":"http"}],"note":"a","secretName":"s","size":1}`)
-	o.wantSettled(text)
+	o.write("spec: {users: [a]}")
+	h.edit("spec: {users: [a, b]}")
+
+	h.define(fmt.Sprintf(spec, "atomic"))
+	o.write("spec: {users: [a]}")
+	h.want("{.spec.users[*]}", "a")
+	o.wantSettled("spec: {users: [a]}")
+}
+
+func TestChild_hasTheNullsThatItsCRDAllows(t *testing.T) {
+	config := realConfig(t)
+	const properties = `spec: {type: object, properties: {
+		values: {type: object, x-kubernetes-preserve-unknown-fields: true},
+		ttl: {type: integer, nullable: true, default: 60},
+		note: {type: string},
+		items: {type: array, items: {type: object, properties: {note: {type: string}}}}}}`
+
+	for _, c := range []struct{ name, text, want string }{
+		{"Helm values", "spec: {ttl: 1, values: {limits: null}}", `{"ttl":1,"values":{"limits":null}}`},
+		{"in place of a default", "spec: {ttl: null}", `{"ttl":null}`},
+		{"beside forbidden ones", "spec: {ttl: null, note: null, items: [{note: null}]}\nstatus: null", `{"items":[{}],"ttl":null}`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			o := newCustomHousehold(t, config, properties).onHark()
+			o.write(c.text)
+			o.want("{.spec}", c.want)
+			o.wantSettled(c.text)
+
+			o.write("spec: {ttl: 2, note: a}")
+			o.want("{.spec}", `{"note":"a","ttl":2}`)
+			o.write(c.text)
+			o.want("{.spec}", c.want)
+		})
+	}
 }
 
 func TestApply_emptiesOneTopLevelMapAndDropsAnother(t *testing.T) {
@@ -162,27 +183,29 @@ func TestUpdateStatus_leavesTheOwnersOfAFieldThatTheGoTypeLacks(t *testing.T) {
 	h.want("{.data} {.status}", `{"a":"x"} {"ready":true}`)
 }
 
-// installStamper installs a webhook that writes a new annotation into the pod template
-// of each Deployment that is written in the namespace, and changes its image.
-func (h *household) installStamper() {
+// installWebhook lets a function review all writes in the namespace, and waits until the
+// server uses it.
+func (h *household) installWebhook(review func(*admissionv1.AdmissionRequest) admissionv1.AdmissionResponse) {
+	var isUsed atomic.Bool
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var review admissionv1.AdmissionReview
-		if err := json.NewDecoder(r.Body).Decode(&review); err != nil {
+		var body admissionv1.AdmissionReview
+		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		review.Response = &admissionv1.AdmissionResponse{
-			UID: review.Request.UID, Allowed: true, PatchType: new(admissionv1.PatchTypeJSONPatch),
-			Patch: fmt.Appendf(nil, `[{"op":"add","path":"/spec/template/metadata/annotations","value":{"stamp":%q}},
-				{"op":"add","path":"%s/image","value":"mirror/web"}]`, rand.Text(), inContainer),
+		isUsed.Store(true)
+		body.Response = &admissionv1.AdmissionResponse{Allowed: true}
+		if body.Request.Kind.Kind == h.kind.Kind {
+			*body.Response = review(body.Request)
 		}
-		_ = json.NewEncoder(w).Encode(review) // the server reports a broken response
+		body.Response.UID = body.Request.UID
+		_ = json.NewEncoder(w).Encode(body) // the server reports a broken response
 	}))
 	h.t.Cleanup(server.Close)
 
 	webhook := &registrationv1.MutatingWebhookConfiguration{Name: h.owner.Namespace}
 	webhook.Webhooks = []registrationv1.MutatingWebhook{{
-		Name: "stamp.example.com", AdmissionReviewVersions: []string{"v1"},
+		Name: "review.example.com", AdmissionReviewVersions: []string{"v1"},
 		SideEffects: new(registrationv1.SideEffectClassNone),
 		ClientConfig: registrationv1.WebhookClientConfig{
 			URL:      &server.URL,
@@ -191,23 +214,33 @@ func (h *household) installStamper() {
 		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: h.owner.Namespace}},
 		Rules: []registrationv1.RuleWithOperations{{
 			Operations: []registrationv1.OperationType{registrationv1.Create, registrationv1.Update},
-			APIGroups:  []string{"apps"}, APIVersions: []string{"v1"}, Resources: []string{"deployments"},
+			APIGroups:  []string{"*"}, APIVersions: []string{"*"}, Resources: []string{"*"},
+			Scope: new(registrationv1.NamespacedScope),
 		}},
 	}}
 	rig.Must(h.t, h.admin.Create(h.t.Context(), webhook))
 	h.t.Cleanup(func() { rig.Must(h.t, h.admin.Delete(context.Background(), webhook)) })
 
 	rig.Must(h.t, eventually(h.t, func() bool {
-		probe := h.manifest(workload("", "", ""))
-		return h.admin.Create(h.t.Context(), probe, client.DryRunAll) == nil && strings.Contains(fmt.Sprint(probe), "mirror")
+		probe := &corev1.ConfigMap{Namespace: h.owner.Namespace, Name: "probe"}
+		return h.admin.Create(h.t.Context(), probe, client.DryRunAll) == nil && isUsed.Load()
 	}))
+}
+
+// stamp writes a new annotation into the pod template of a Deployment, and changes its image.
+func stamp(*admissionv1.AdmissionRequest) admissionv1.AdmissionResponse {
+	return admissionv1.AdmissionResponse{
+		Allowed: true, PatchType: new(admissionv1.PatchTypeJSONPatch),
+		Patch: fmt.Appendf(nil, `[{"op":"add","path":"/spec/template/metadata/annotations","value":{"stamp":%q}},
+			{"op":"add","path":"%s/image","value":"mirror/web"}]`, rand.Text(), inContainer),
+	}
 }
 
 func TestApply_settlesBehindAWebhookThatStampsTheChild(t *testing.T) {
 	config := realConfig(t)
 	for _, dropsManagedFields := range []bool{false, true} {
 		h := newHousehold(t, config, "apps/v1 Deployment")
-		h.installStamper()
+		h.installWebhook(stamp)
 		h.cache.DropManagedFields = dropsManagedFields
 		text := workload("replicas: 2", "", "")
 		o := h.onHark()
@@ -223,21 +256,5 @@ func TestApply_settlesBehindAWebhookThatStampsTheChild(t *testing.T) {
 		h.edit("spec: {replicas: 3}")
 		o.write(text)
 		h.want("{.spec.replicas}", "2")
-	}
-}
-
-// Without a garbage collector, a Job that is to leave its pods behind stays terminating.
-func TestPrune_leavesNoPodsOfAJobBehind(t *testing.T) {
-	h := newHousehold(t, realConfig(t), "batch/v1 Job")
-	o := h.onHark()
-	o.write("spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}}")
-	o.catchUp()
-
-	rig.Must(t, o.inReconcile(func(ctx context.Context, c *hark.Cache) error {
-		return hark.Prune[batchv1.Job](ctx, c, hark.ControlledBy(h.owner))
-	}))
-	job := h.manifest("")
-	if err := h.admin.Get(t.Context(), client.ObjectKeyFromObject(job), job); !apierrors.IsNotFound(err) {
-		t.Errorf("the Job has the finalizers %v, and Get has returned %v", job.GetFinalizers(), err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/gocampus/hark/internal/testing/applytest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -37,11 +37,14 @@ const stepsInALife = 20
 //   - keep the foreign fields that contradict nothing;
 //   - send nothing when it is called again.
 //
+// An admin also sets guards, which are never removed. If the server refuses a write for one,
+// Apply must name it and change no value, and must succeed once the admin has lifted it.
+//
 // The model knows only these promises, and asks the server for the defaults.
 func TestChild_convergesAfterRandomSteps(t *testing.T) {
 	config := realConfig(t)
 	config.WarningHandler = rest.NoWarnings{}
-	rig.Must(t, writeObject(t.Context(), config, "apply", parseObject(applytest.Definition)))
+	rig.Must(t, writeObject(t.Context(), config, "apply", parseObject(guardedDefinition)))
 	for !hasGadgets(t, config) {
 		time.Sleep(compactionPoll)
 	}
@@ -188,7 +191,7 @@ func (l *life) disturb() {
 		l.note("the child loses its owner")
 		l.edit("metadata: {ownerReferences: null}")
 	default:
-		steps := []func(){l.reconfigure, l.reconfigure, l.reconfigure, l.editAsAdmin, l.editAsAdmin, l.editAsAdmin, l.addAsOther}
+		steps := []func(){l.reconfigure, l.reconfigure, l.reconfigure, l.editAsAdmin, l.editAsAdmin, l.editAsAdmin, l.addAsOther, l.setGuard}
 		for range 1 + l.random.IntN(3) {
 			steps[l.random.IntN(len(steps))]()
 		}
@@ -204,7 +207,19 @@ func (l *life) reconfigure() {
 // editAsAdmin replaces or removes the value of a slot, as kubectl edit would.
 func (l *life) editAsAdmin() {
 	s := l.pickSlot(func(s slot) bool { return s.use != otherApplier })
-	value := l.pickValue(s)
+	l.setAsAdmin(s, l.pickValue(s))
+}
+
+func (l *life) setGuard() {
+	for _, s := range l.slots {
+		if s.use == guard {
+			l.setAsAdmin(s, s.values)
+		}
+	}
+}
+
+// setAsAdmin does nothing if the server refuses the value.
+func (l *life) setAsAdmin(s slot, value string) {
 	child := l.child()
 	withValueAt(child.Object, s.path, parseYAML(value))
 	err := l.admin.Update(l.t.Context(), child)
@@ -255,7 +270,12 @@ func (l *life) applyAndCheck() {
 	if len(l.story) == 1 {
 		l.note("%s", must.Get(json.Marshal(parseYAML(text))))
 	}
-	if err := l.operator.try(text); err != nil {
+	err := l.operator.try(text)
+	if apierrors.IsInvalid(err) {
+		l.liftGuards(err, before)
+		err = l.operator.try(text)
+	}
+	if err != nil {
 		l.fail("Apply is stuck: %v", err)
 	}
 	child := l.child()
@@ -271,6 +291,26 @@ func (l *life) applyAndCheck() {
 	if err := l.operator.try(text); err != nil || l.operator.writes.Load() != writes {
 		l.fail("the next Apply has sent %d writes, and returned %v", l.operator.writes.Load()-writes, err)
 	}
+}
+
+// liftGuards checks that a refusal names a guard and has changed nothing, and removes the guards.
+func (l *life) liftGuards(refusal error, before *unstructured.Unstructured) {
+	l.t.Helper()
+	if now := l.child().Object["spec"]; comparableText(now) != comparableText(before.Object["spec"]) {
+		l.fail("Apply has changed the child, and returned %v", refusal)
+	}
+
+	isNamed := false
+	for _, s := range l.slots {
+		if s.use == guard && valueAt(before.Object, s.path) != nil {
+			isNamed = isNamed || strings.Contains(refusal.Error(), path.Base(s.path)+` by "admin"`)
+			l.setAsAdmin(s, "")
+		}
+	}
+	if !isNamed {
+		l.fail("Apply names no guard: %v", refusal)
+	}
+	l.t.Log("a guard has held:", refusal)
 }
 
 // checkSlot checks the value of a slot after an apply, and updates the model. before is its

@@ -6,6 +6,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/gocampus/hark/internal/testing/applytest"
 	"github.com/gocampus/hark/internal/testing/must"
 )
 
@@ -29,7 +30,8 @@ const (
 	scaled                      // optional, but it keeps its value when the operator drops it
 	adminOnly                   // only an admin sets it, and it contradicts nothing
 	otherApplier                // only another applier sets it, and it contradicts nothing
-	disputed                    // only an admin sets it, and it may contradict the operator
+	guard                       // only an admin sets it, and the server may then refuse the operator
+	disputed                    // only an admin sets it, and the server may clear it
 )
 
 func (s slot) isOperators() bool { return s.use == optional || s.use == required || s.use == scaled }
@@ -61,7 +63,8 @@ func podSlots(template string) []slot {
 		{web + "ports/[http]", "{containerPort: 80}|{containerPort: 8080}|{containerPort: 80, protocol: UDP}", optional},
 		{web + "readinessProbe", "{httpGet: {port: 80}}|{tcpSocket: {port: 80}}|{exec: {command: [a]}, periodSeconds: 3}", optional},
 		{web + "lifecycle", "{preStop: {exec: {command: [a]}}}|{preStop: {httpGet: {port: 80}}}", optional},
-		{web + "resources", `{limits: {cpu: "1"}}|{requests: {cpu: "2"}}|{requests: {cpu: 500m}, limits: {cpu: 500m}}`, optional},
+		{web + "resources/requests/cpu", `500m|"2"`, optional},
+		{web + "resources/limits/memory", "1Gi|2Gi", optional},
 		{pod + "containers/[side]", "{image: a}|{image: b, args: [a]}", optional},
 		{pod + "volumes/[data]", "{emptyDir: {}}|{secret: {secretName: s}}|{configMap: {name: c}}", optional},
 		{pod + "nodeSelector", "{a: x}|{a: x, b: x}", optional},
@@ -70,6 +73,7 @@ func podSlots(template string) []slot {
 		{pod + "securityContext/runAsUser", "0|1000", optional},
 		{pod + "terminationGracePeriodSeconds", "5|60", optional},
 
+		{web + "resources/limits/cpu", `"1"`, guard},
 		{web + "env/[DEBUG]", "{value: a}|{value: b}", adminOnly},
 		{web + "ports/[debug]", "{containerPort: 6060}", adminOnly},
 		{web + "livenessProbe", "{tcpSocket: {port: 81}}", adminOnly},
@@ -109,7 +113,7 @@ var childShapes = []childShape{
 		{"spec/ports/[debug]", "{port: 6060}", adminOnly},
 		{"spec/ports/[mesh]", "{port: 15000}", otherApplier},
 		{"spec/externalTrafficPolicy", "Local", disputed},
-		{"spec/loadBalancerSourceRanges", "[192.0.2.0/24]", disputed},
+		{"spec/loadBalancerSourceRanges", "[192.0.2.0/24]", guard},
 	}},
 	{"v1 Secret", "{}", []slot{
 		{"data/a", `YQ==|Yg==|""`, optional},
@@ -132,12 +136,20 @@ var childShapes = []childShape{
 		{"spec/parts/a", "x|z", optional},
 		{"spec/free/a", "{b: 1}|{c: [1]}", optional},
 		{"spec/ports/[http]", "{port: 80}|{port: 80, protocol: TCP}", optional},
+		{"spec/parts/lock", "x", guard},
 		{"spec/parts/b", "x|z", adminOnly},
 		{"spec/free/d", "1|{e: 1}", adminOnly},
 		{"spec/ports/[debug]", "{port: 6060}", adminOnly},
 		{"spec/ports/[mesh]", "{port: 15000}", otherApplier},
 	}},
 }
+
+// guardedDefinition is that of a Gadget whose size cannot change while it has a lock.
+var guardedDefinition = strings.Replace(applytest.Definition, "\n          spec:\n", `
+          spec:
+            x-kubernetes-validations:
+            - rule: "!has(self.parts) || !('lock' in self.parts) || self.size == oldSelf.size"
+`, 1)
 
 func parseYAML(text string) (value any) {
 	if err := yaml.Unmarshal([]byte(text), &value); err != nil {

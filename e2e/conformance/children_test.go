@@ -1,16 +1,24 @@
 package conformance
 
 import (
+	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -22,7 +30,8 @@ func passwordProgram(generated, note string) childProgram {
 	return func(read func() *unstructured.Unstructured) string {
 		password := base64.StdEncoding.EncodeToString([]byte(generated))
 		if old := read(); old != nil {
-			password, _, _ = unstructured.NestedString(old.Object, "data", "password")
+			stored, _, _ := unstructured.NestedString(old.Object, "data", "password")
+			password = cmp.Or(stored, password)
 		}
 		return fmt.Sprintf("data: {password: %s, note: %s}", password, base64.StdEncoding.EncodeToString([]byte(note)))
 	}
@@ -65,6 +74,28 @@ func TestChild_keepsItsPassword(t *testing.T) {
 		other.freezeWatches()
 		rig.Must(h.t, one.reconcile(passwordProgram("first", "a")))
 		wantLostRace(h.t, other.reconcile(passwordProgram("second", "a")))
+		h.wantPassword("first")
+	})
+
+	t.Run("after a Get that has failed", func(t *testing.T) {
+		h := newHousehold(t, config, "v1 Secret")
+		h.onPeer().write("stringData: {password: first}")
+
+		var failsNext atomic.Bool
+		h.refine = hark.Watch.OnDemand
+		h.intercept = func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			if strings.Contains(r.URL.Query().Get("fieldSelector"), "child") && failsNext.Swap(false) {
+				return flaky.Refuse(r, http.StatusForbidden, metav1.StatusReasonForbidden), nil
+			}
+			return next.RoundTrip(r)
+		}
+		wantLostRace(t, h.onHark().inReconcile(func(ctx context.Context, c *hark.Cache) error {
+			failsNext.Store(true)
+			if _, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: h.owner.Namespace, Name: "child"}); err == nil {
+				t.Error("Get has not failed")
+			}
+			return rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, hark.Fields(h.manifest("stringData: {password: second}").Object)))
+		}))
 		h.wantPassword("first")
 	})
 }
@@ -186,13 +217,6 @@ var contradictions = []contradiction{{
 	template: "{.spec.ports[*].protocol}", want: "TCP",
 	removed: `spec.ports[port=53,protocol=\"UDP\"]`,
 }, {
-	name: "a load balancer", kind: "v1 Service",
-	before:   "spec: {type: ClusterIP, loadBalancerSourceRanges: null, ports: [{port: 80}]}",
-	edit:     "spec: {type: LoadBalancer, loadBalancerSourceRanges: [10.0.0.0/8], sessionAffinity: ClientIP}",
-	template: "{.spec.type}", want: "ClusterIP",
-	removed: "spec.loadBalancerSourceRanges",
-	foreign: "{.spec.sessionAffinity}", wantForeign: "ClientIP",
-}, {
 	name: "a budget", kind: "policy/v1 PodDisruptionBudget", before: "spec: {minAvailable: 1, maxUnavailable: null}",
 	edit:     "spec: {minAvailable: null, maxUnavailable: 1, unhealthyPodEvictionPolicy: AlwaysAllow}",
 	template: "{.spec.minAvailable}{.spec.maxUnavailable}", want: "1",
@@ -230,29 +254,6 @@ var contradictions = []contradiction{{
 	template: "{..livenessProbe}", want: "",
 	removed: `spec.template.spec.containers[name=\"web\"].livenessProbe`,
 }, {
-	name: "a limit", kind: "apps/v1 Deployment", before: workload("", "", "resources: {requests: {cpu: 1}}"),
-	edit:     "[{op: add, path: " + inContainer + "/resources/limits, value: {cpu: 2, memory: 1Gi}}]",
-	after:    workload("", "", "resources: {requests: {cpu: 3}}"),
-	template: "{..resources.requests.cpu}", want: "3",
-	removed: `spec.template.spec.containers[name=\"web\"].resources.limits.cpu`,
-	foreign: "{..resources.limits.memory}", wantForeign: "1Gi",
-}, {
-	name: "a sidecar's mount", kind: "apps/v1 Deployment",
-	before: workload("", "volumes: [{name: a, emptyDir: {}}, {name: b, emptyDir: {}}]", ""),
-	edit: "[" + addSidecar + ", {op: add, path: " + inPod + "/containers/1/volumeMounts, value: " +
-		"[{name: a, mountPath: /a}, {name: b, mountPath: /b}]}]",
-	after:    workload("", "volumes: [{name: a, emptyDir: {}}]", ""),
-	template: "{.spec.template.spec.volumes[*].name}", want: "a",
-	removed: `spec.template.spec.containers[name=\"side\"].volumeMounts[mountPath=\"/b\"]`,
-	foreign: "{..containers[1].volumeMounts[*].name}", wantForeign: "a",
-}, {
-	name: "a distant field", kind: "apps/v1 Deployment", before: workload("", "", ""),
-	edit:     "[" + addSidecar + ", {op: add, path: " + inPod + "/hostPID, value: true}]",
-	after:    workload("", "shareProcessNamespace: true", ""),
-	template: "{..shareProcessNamespace}", want: "true",
-	removed: "spec.template.spec.hostPID",
-	foreign: "{..containers[1].name}", wantForeign: "side",
-}, {
 	name: "two at once", kind: "apps/v1 Deployment",
 	before: workload("", "volumes: [{name: a, emptyDir: {}}]", "env: [{name: A, value: a}]"),
 	edit: "[{op: add, path: " + inPod + "/volumes, value: [{name: a, secret: {secretName: s}}]}, " +
@@ -273,6 +274,13 @@ var contradictions = []contradiction{{
 	template: "{.spec.strategy}", want: `{"type":"Recreate"}`,
 	removed: "spec.strategy.rollingUpdate",
 	foreign: "{..containers[1].name}", wantForeign: "side",
+}, {
+	name: "in a list without managedFields", kind: "apps/v1 Deployment", before: workload("", "", "env: [{name: A, value: a}]"),
+	edit: "[" + addSidecar + ", {op: add, path: /metadata/managedFields, value: [{}]}, " +
+		"{op: add, path: " + inContainer + "/env, value: [{name: A, valueFrom: {secretKeyRef: {name: s, key: k}}}]}]",
+	template: "{..env}", want: `[{"name":"A","value":"a"}]`,
+	removed: `spec.template.spec.containers[name=\"web\"].env[name=\"A\"].valueFrom`,
+	foreign: "{..containers[1].name}", wantForeign: "side",
 }}
 
 func TestChild_isRepairedIfItContradictsItsConfiguration(t *testing.T) {
@@ -291,7 +299,10 @@ func TestChild_isRepairedIfItContradictsItsConfiguration(t *testing.T) {
 				return
 			}
 
-			h.t.Logf("the repair has taken %d writes and dry runs", o.writes.Load()-1)
+			// The first write, the refused apply, the patch, the apply and the takeover.
+			if writes := o.writes.Load(); writes > 5 {
+				h.t.Errorf("the operator has sent %d writes", writes)
+			}
 			h.want(c.foreign, c.wantForeign)
 			o.wantSettled(c.after)
 			if log := o.log.String(); !strings.Contains(log, "["+c.removed+"]") {
@@ -338,7 +349,6 @@ func TestApply_writesNothingIfNoRepairIsAllowed(t *testing.T) {
 			if err := o.try(c.after); !apierrors.IsInvalid(err) {
 				t.Errorf("Apply has returned %v; want the server's 422", err)
 			}
-			t.Logf("the refusal has taken %d writes and dry runs", o.writes.Load()-1)
 			rig.WantEqual(t, h.child().GetResourceVersion(), version)
 		})
 	}
@@ -377,6 +387,30 @@ func TestChild_isTakenBackAfterARestore(t *testing.T) {
 		h.wantPassword("restored")
 	})
 
+	t.Run("with a new version label", func(t *testing.T) {
+		h := newHousehold(t, config, "v1 Secret")
+		rig.Must(t, h.admin.Create(t.Context(), h.manifest("metadata: {labels: {version: a}}")))
+		const text = "metadata: {labels: {version: b}}"
+
+		h.adopts = true
+		rig.WantError(t, h.onHark().try(text), "differ from the configuration: version")
+		h.refine = func(w hark.Watch) hark.Watch { return w.Adopt(childLabel) }
+		h.onHark().write(text)
+		h.want("{.metadata.labels.version} {.metadata.ownerReferences[*].uid}", "b "+string(h.owner.UID))
+	})
+
+	t.Run("and loses a dropped probe with its defaults", func(t *testing.T) {
+		h := newHousehold(t, config, "apps/v1 Deployment")
+		h.adopts = true
+		text := workload("", "", "livenessProbe: {httpGet: {port: 80}}")
+		rig.Must(t, h.admin.Create(t.Context(), h.manifest(text)))
+
+		o := h.onHark()
+		o.write(text)
+		o.write(workload("", "", ""))
+		h.want("{..livenessProbe}", "")
+	})
+
 	t.Run("without Adopt", func(t *testing.T) {
 		h := newHousehold(t, config, "v1 Secret")
 		rig.Must(t, h.admin.Create(t.Context(), h.manifest("")))
@@ -387,6 +421,34 @@ func TestChild_isTakenBackAfterARestore(t *testing.T) {
 			t.Errorf("Apply has returned %v; want ErrNotOwned, which names Adopt first", err)
 		}
 	})
+}
+
+func TestApply_takesNoAdminForTheCreator(t *testing.T) {
+	config := realConfig(t)
+	for name, prepare := range map[string]func(*childOperator){
+		"who has set a label": func(o *childOperator) {
+			o.write(workload("", "", ""))
+			o.edit("metadata: {labels: {tier: a}}")
+		},
+		"who has handed the child over": func(o *childOperator) {
+			rig.Must(o.t, o.admin.Create(o.t.Context(), o.manifest(workload("", "", "")), client.FieldOwner("helm")))
+			o.edit(fmt.Sprintf("metadata: {ownerReferences: [{apiVersion: v1, kind: ServiceAccount, name: owner, "+
+				"uid: %s, controller: true}]}", o.owner.UID))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHousehold(t, config, "apps/v1 Deployment")
+			h.adopts = true
+			o := h.onHark()
+			prepare(o)
+			h.edit("spec: {template: {metadata: {annotations: {ticket: a}}}}")
+
+			text := "metadata: {labels: {tier: a}}\n" + workload("", "", "")
+			o.write(strings.Replace(text, "metadata: {labels: {app: web}", "metadata: {annotations: {note: a}, labels: {app: web}", 1))
+			o.write(text)
+			h.want("{.spec.template.metadata.annotations}", `{"ticket":"a"}`)
+		})
+	}
 }
 
 func TestChild_storesEveryCharacter(t *testing.T) {

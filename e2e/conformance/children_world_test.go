@@ -47,8 +47,10 @@ type household struct {
 	kind   metav1.TypeMeta
 
 	// These are options of the operators that are started later.
-	adopts bool
-	cache  hark.CacheOptions
+	adopts    bool
+	refine    func(hark.Watch) hark.Watch // may be nil
+	intercept flaky.Interceptor           // may be nil
+	cache     hark.CacheOptions
 }
 
 // childLabel is the label of each child, by which the operators select it.
@@ -149,6 +151,9 @@ func (h *household) newOperator() (*childOperator, *rest.Config) {
 		}
 		return next.RoundTrip(r)
 	}))
+	if h.intercept != nil {
+		flaky.Install(config, flaky.Intercept(h.intercept))
+	}
 	return o, config
 }
 
@@ -302,6 +307,9 @@ func onHarkAs[T any](h *household) *childOperator {
 	if h.adopts {
 		owns = owns.Adopt()
 	}
+	if h.refine != nil {
+		owns = h.refine(owns)
+	}
 
 	steps := make(chan func(context.Context, *hark.Cache), 1)
 	m := hark.NewManager(rig.Connect(h.t, config), hark.ManagerOptions{
@@ -342,11 +350,6 @@ func onHarkAs[T any](h *household) *childOperator {
 		return o.inReconcile(func(ctx context.Context, c *hark.Cache) error {
 			want := h.manifest(program(func() *unstructured.Unstructured { return get(ctx, c) }))
 
-			// A generated configuration omits the fields that the peer sets to nil.
-			spec, _ := want.Object["spec"].(map[string]any)
-			for _, fields := range []map[string]any{want.Object, spec} {
-				maps.DeleteFunc(fields, func(_ string, field any) bool { return field == nil })
-			}
 			return rig.ErrorOf(hark.Apply[T](ctx, c, hark.Fields(want.Object)))
 		})
 	}

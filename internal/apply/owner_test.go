@@ -86,6 +86,10 @@ func TestAdopt_followsTheRuleOfAReplicaSet(t *testing.T) {
 			f.change(f.parent, func() { f.parent.Finalizers = []string{"a.io/a"} })
 			rig.Must(f.t, f.Delete(f.t.Context(), f.parent))
 		},
+		"lacks these labels that Adopt names: site": func(f *family) {
+			f.createOrphan(func(s *corev1.Secret) { s.Labels["site"] = "" })
+			f.options.Watches[0] = f.options.Watches[0].Adopt("child", "site")
+		},
 		"has no label": func(f *family) {
 			f.createOrphan(unchanged)
 			applyAs[corev1.Secret](f, f.options.Watches[0], func(*corev1.ConfigMap) runtime.ApplyConfiguration {
@@ -115,6 +119,17 @@ func TestAdopt_leavesAChildThatTheDeletionOfItsOwnerHasReleased(t *testing.T) {
 		f.change(child, func() { child.OwnerReferences = nil })
 		f.wantRefusal(child)
 	})
+}
+
+func TestApply_saysWhatToUseForASharedObject(t *testing.T) {
+	for _, w := range []hark.Watch{hark.Owns[corev1.Secret](), hark.Reads[corev1.Secret]()} {
+		testFamily(t, func(f *family) {
+			f.createOrphan(func(*corev1.Secret) {})
+			f.options.Watches[0] = w
+			f.start()
+			rig.WantError(f.t, *f.failure.Load(), "several owners share is no child: write it with a client")
+		})
+	}
 }
 
 func TestAdopt_panicsWithoutOwns(t *testing.T) {

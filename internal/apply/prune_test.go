@@ -5,18 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/logtest"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
@@ -199,4 +205,101 @@ func TestPrune_doesNothingForATerminatingOwner(t *testing.T) {
 		rig.Must(f.t, *f.failure.Load())
 		f.wantSecrets("x", "y")
 	})
+}
+
+func TestPrune_deletesNothingAfterARefusedRead(t *testing.T) {
+	for _, isOptional := range []bool{false, true} {
+		testFamily(t, func(f *family) {
+			rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "web")))
+			pod := &corev1.Pod{Namespace: "default", Name: "web", Spec: rig.PodSpec}
+			rig.Must(f.t, f.Create(f.t.Context(), pod))
+			pods := hark.Reads[corev1.Pod]()
+			if isOptional {
+				pods = pods.Optional()
+			}
+			f.options.Watches = append(f.options.Watches, pods)
+
+			// The program keeps a Secret for each pod, and ignores all errors.
+			f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+				var keep []string
+				pods, _ := hark.List[corev1.Pod](ctx, c)
+				for _, pod := range pods {
+					keep = append(keep, pod.Name)
+				}
+				_ = hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), keep...)
+				return nil
+			})
+			allow := f.Inject(harktest.Fault{Resource: "pods", Code: http.StatusForbidden})
+			var log logtest.Buffer
+			f.startWith(hark.ManagerOptions{Logger: log.Logger()})
+			rig.Settle(time.Hour)
+			if isOptional {
+				f.wantSecrets()
+				return
+			}
+			f.wantSecrets("web")
+			rig.WantEqual(f.t, strings.Contains(log.String(), "Prune deletes nothing"), true)
+
+			// What was refused is asked for again.
+			rig.Must(f.t, f.Delete(f.t.Context(), pod))
+			allow()
+			rig.Settle(time.Hour)
+			f.wantSecrets()
+		})
+	}
+}
+
+func TestPrune_sparesAChildThatHasAppearedSinceTheList(t *testing.T) {
+	testFamily(t, func(f *family) {
+		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			children, err := hark.List[corev1.Secret](ctx, c, hark.ControlledBy(parent))
+			if err != nil || len(children) > 0 {
+				return err
+			}
+			time.Sleep(time.Minute)
+			return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent))
+		})
+		f.start()
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "new")))
+		rig.Settle(time.Hour)
+		f.wantSecrets("new")
+	})
+}
+
+func TestPrune_goesOnAfterFailuresAndPutsConflictsLast(t *testing.T) {
+	testPruning(t, func(f *family) {
+		f.change(f.parent, func() { f.parent.Data = map[string]string{"a": "", "b": "", "c": ""} })
+		f.Inject(harktest.Fault{Verb: "delete", Name: "a", Code: http.StatusConflict})
+		f.Inject(harktest.Fault{Verb: "delete", Name: "b", Code: http.StatusForbidden})
+		f.change(f.parent, func() { f.parent.Data = nil })
+
+		f.wantSecrets("a", "b", "x")
+		rig.WantEqual(f.t, apierrors.IsForbidden(*f.failure.Load()), true)
+		rig.WantError(f.t, *f.failure.Load(), "default/a: ")
+	})
+}
+
+func TestPrune_judgesAChildThreeTimesAtMost(t *testing.T) {
+	for conflicts, want := range map[int]int{2: 0, 3: 1} {
+		testFamily(t, func(f *family) {
+			rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "a")))
+			f.Inject(harktest.Fault{Verb: "delete", Code: http.StatusConflict, Times: conflicts})
+			f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+				return hark.Permanent(hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent)))
+			})
+			c, _ := f.start()
+			rig.WantEqual(f.t, len(rig.List[corev1.Secret](f.t, c.Cache())), want)
+		})
+	}
+}
+
+func TestPrune_deletesTheFixturesOfAUnitTest(t *testing.T) {
+	parent := rig.ConfigMap("a")
+	parent.UID = "1"
+	cache := must.Get(hark.NewCache([]runtime.Object{parent, rig.ChildOf(parent, "old")}))
+	must.Get(cache.Reconcile(t.Context(), parent,
+		func(ctx context.Context, c *hark.Cache, _ hark.Key, parent *corev1.ConfigMap) (hark.Result, error) {
+			return hark.Result{}, hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent))
+		}))
+	rig.WantEqual(t, len(rig.List[corev1.Secret](t, cache)), 0)
 }

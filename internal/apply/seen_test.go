@@ -3,12 +3,16 @@ package apply_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"github.com/gocampus/hark"
@@ -188,6 +192,53 @@ func TestApply_writesAChildThatAListCouldNotHaveReturned(t *testing.T) {
 			f.start()
 			f.change(f.parent, func() { f.parent.Data["x"] = "3" })
 			f.wantChild("map[x:3 y:2]")
+		})
+	}
+}
+
+func TestApply_keepsThePasswordAfterAReadThatHasFailed(t *testing.T) {
+	for _, read := range []passwordReader{getPassword, listPassword} {
+		testFamily(t, func(f *family) {
+			f.options.Watches[0] = f.options.Watches[0].OnDemand()
+			keepPassword[corev1.Secret](f, func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) ([]byte, error) {
+				password, _ := read(ctx, c, parent)
+				return password, nil
+			})
+			f.start()
+
+			f.Inject(harktest.Fault{Verb: "list", Resource: "secrets", Code: http.StatusInternalServerError, Times: 1})
+			child := f.child()
+			f.change(child, func() { child.Data["password"] = []byte("rotated") })
+			f.wantChild("map[password:rotated x:1 y:2]")
+		})
+	}
+}
+
+// This server refuses a resourceVersion in a creation, as Calico's does.
+func TestApply_createsAChildOnAServerThatRefusesItsPrecondition(t *testing.T) {
+	for _, exists := range []bool{false, true} {
+		testFamily(t, func(f *family) {
+			cause := field.Invalid(field.NewPath("Metadata", "ResourceVersion"), "1", "must not be set")
+			refusal := apierrors.NewInvalid(schema.GroupKind{Kind: "Secret"}, "a", field.ErrorList{cause})
+			f.Inject(harktest.Fault{Verb: "patch", Status: &refusal.ErrStatus, Times: 1})
+
+			// Another process may create the child between the two requests.
+			f.Inject(harktest.Fault{Verb: "create", Resource: "secrets", Delay: 2 * time.Second, Times: 1})
+			keepPassword[corev1.Secret](f, getPassword)
+			f.start()
+			want := "map[password:generated-1 x:1 y:2]"
+			if exists {
+				child := rig.ChildOf(f.parent, "a")
+				child.StringData, child.Data = nil, map[string][]byte{"password": []byte("first")}
+				rig.Must(f.t, f.Create(f.t.Context(), child))
+				want = "map[password:first x:1 y:2]"
+			}
+			rig.Settle(time.Minute)
+			f.wantChild(want)
+			rig.WantEqual(f.t, rig.CountRequests(f.Rig, func(r harktest.Request) bool { return r.Verb == "create" }), 1)
+
+			f.change(f.parent, func() { delete(f.parent.Data, "y") })
+			f.wantChild(strings.Replace(want, " y:2", "", 1))
 		})
 	}
 }

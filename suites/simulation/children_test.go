@@ -21,10 +21,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
+	writing "github.com/gocampus/hark/internal/apply"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
@@ -33,7 +35,8 @@ import (
 // Here a controller of Pods applies a ConfigMap with the annotations of each, and
 // writes the outcome into its status. Other writers change, release, replace and
 // delete both, and rotate a password that it carries over. It also keeps a second child
-// while the Pod has a node selector, and prunes it otherwise. All that happens
+// while the Pod has a node selector, and prunes it otherwise. The children may be detached.
+// All that happens
 // while watches are late, responses get lost and the process restarts.
 func TestWrites_repairOnlyWhatTheirOwnerControls(t *testing.T) {
 	runSmallSimulation(t, *seeds/2, "Apply or UpdateStatus is wrong", func(t *testing.T, r random) {
@@ -42,6 +45,9 @@ func TestWrites_repairOnlyWhatTheirOwnerControls(t *testing.T) {
 		o.selector = pick(r, "", "child")
 		o.findChild = pick(r, nil, getChild, listChild)
 		o.adopts = r.oneIn(2)
+		o.adoptsByName = o.adopts && r.oneIn(2)
+		o.isDetached = r.oneIn(3)
+		o.prunesByLabel = r.oneIn(2)
 		o.hasWebhook = r.oneIn(3)
 		o.changed = map[string]time.Time{}
 		o.start()
@@ -66,7 +72,7 @@ var operatorActions = []func(o *operator, name string){
 	(*operator).editChild, (*operator).editChild, (*operator).releaseChild, (*operator).replaceChild,
 	(*operator).deleteChild, (*operator).deleteChild, (*operator).rotatePassword, (*operator).unlabelChild,
 	(*operator).delayEvents, (*operator).delayEvents, (*operator).loseResponse, (*operator).cutOff,
-	(*operator).restart,
+	(*operator).restart, (*operator).copyChild,
 }
 
 // foreign is the value that other writers put into a child.
@@ -74,13 +80,16 @@ const foreign = "foreign"
 
 // operator is one seed of the test.
 type operator struct {
-	t            *testing.T
-	random       random
-	server       *harktest.Server
-	fieldManager string
-	selector     string // of the children; no stranger matches it
-	adopts       bool
-	hasWebhook   bool // which changes an annotation of the configuration in each apply
+	t             *testing.T
+	random        random
+	server        *harktest.Server
+	fieldManager  string
+	selector      string // of the children; no stranger matches it
+	adopts        bool
+	adoptsByName  bool // and then a further label of the child changes with its parent
+	isDetached    bool
+	prunesByLabel bool
+	hasWebhook    bool // which changes an annotation of the configuration in each apply
 
 	// findChild is how a reconcile looks for its child's password. It is nil without one.
 	findChild func(context.Context, *hark.Cache, *corev1.Pod) (*corev1.ConfigMap, error)
@@ -106,8 +115,13 @@ func (o *operator) start() {
 	rig.Must(o.t, err)
 
 	children := hark.Owns[corev1.ConfigMap]().WithLabelSelector(o.selector)
-	if o.adopts {
+	if o.adoptsByName {
+		children = children.Adopt("child")
+	} else if o.adopts {
 		children = children.Adopt()
+	}
+	if o.isDetached {
+		children = children.Detached()
 	}
 	m := hark.NewManager(client, hark.ManagerOptions{Logger: slog.New(slog.DiscardHandler)})
 	c := hark.New(m, hark.Options[corev1.Pod]{
@@ -137,6 +151,9 @@ func (o *operator) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, pod
 	}
 
 	child := newChild(k.Name).WithData(pod.Annotations)
+	if o.adoptsByName {
+		child.WithLabels(map[string]string{"version": pod.Annotations["x"]})
+	}
 	if o.hasWebhook {
 		child.WithAnnotations(map[string]string{"stamp": unstamped})
 	}
@@ -147,7 +164,7 @@ func (o *operator) reconcile(ctx context.Context, c *hark.Cache, k hark.Key, pod
 		}
 		child.WithData(map[string]string{"password": cmp.Or(old.Data["password"], o.unique())})
 	}
-	if err := keepExtra(ctx, c, pod); err != nil {
+	if err := o.keepExtra(ctx, c, pod); err != nil {
 		return hark.Result{}, err
 	}
 
@@ -163,14 +180,25 @@ func newChild(name string) *applycore.ConfigMapApplyConfiguration {
 	return applycore.ConfigMap(name, "").WithLabels(map[string]string{"child": ""})
 }
 
-// extraName has the UID, because nothing collects the children of an earlier parent.
-func extraName(pod *corev1.Pod) string { return pod.Name + extraSuffix + string(pod.UID) }
-
-func keepExtra(ctx context.Context, c *hark.Cache, pod *corev1.Pod) error {
-	if wantsExtra(pod) {
-		return rig.ErrorOf(hark.Apply[corev1.ConfigMap](ctx, c, newChild(extraName(pod))))
+// extraName has the UID, because nothing collects the children of an earlier parent. A
+// detached child passes to the next parent of that name.
+func (o *operator) extraName(pod *corev1.Pod) string {
+	if o.isDetached {
+		return pod.Name + extraSuffix
 	}
-	return hark.Prune[corev1.ConfigMap](ctx, c, hark.ControlledBy(pod), pod.Name)
+	return pod.Name + extraSuffix + string(pod.UID)
+}
+
+func (o *operator) keepExtra(ctx context.Context, c *hark.Cache, pod *corev1.Pod) error {
+	role := map[string]string{"role": "extra"}
+	switch {
+	case wantsExtra(pod):
+		return rig.ErrorOf(hark.Apply[corev1.ConfigMap](ctx, c, newChild(o.extraName(pod)).WithLabels(role)))
+	case o.prunesByLabel:
+		return hark.Prune[corev1.ConfigMap](ctx, c, hark.MatchingLabels(role))
+	default:
+		return hark.Prune[corev1.ConfigMap](ctx, c, hark.ControlledBy(pod), pod.Name)
+	}
 }
 
 // getChild and listChild return an empty child if they find none.
@@ -239,7 +267,7 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 
 	if oldChild.UID != "" && controllerOf(oldChild) != controllerOf(child) {
 		_, hasLabel := oldChild.Labels["child"]
-		isForParent := controllerOf(child) == string(parent.UID) || !isParentSettled
+		isForParent := controllerOf(child) == o.identityOf(parent) || !isParentSettled
 		if !o.adopts || controllerOf(oldChild) != "" || !hasLabel || !isForParent {
 			o.t.Errorf("%s was adopted: its controller was %q, and is %q", name, controllerOf(oldChild), controllerOf(child))
 		}
@@ -247,7 +275,7 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 	if old := oldChild.Data["password"]; old != "" && child.Data["password"] != old && o.findChild != nil {
 		o.t.Errorf("%s has lost its password", name)
 	}
-	isPresentExtra := isExtra && strings.HasSuffix(request.URL.Path, extraName(parent))
+	isPresentExtra := isExtra && strings.HasSuffix(request.URL.Path, o.extraName(parent))
 	if request.Method == http.MethodDelete && isParentSettled && (!isPresentExtra || wantsExtra(parent)) {
 		o.t.Errorf("%s was pruned, although its parent does not ask for that", request.URL.Path)
 	}
@@ -269,12 +297,20 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 	return response, err
 }
 
-// controllerOf returns the UID of a child's controller, or "".
+// identityOf returns what controllerOf returns for the children of a parent.
+func (o *operator) identityOf(parent *corev1.Pod) string {
+	if o.isDetached && parent.UID != "" {
+		return writing.LabelValue(schema.GroupKind{Kind: "Pod"}, hark.Key{Namespace: parent.Namespace, Name: parent.Name})
+	}
+	return string(parent.UID)
+}
+
+// controllerOf returns the UID of a child's controller, or else its owner label, or "".
 func controllerOf(child *corev1.ConfigMap) string {
 	if controller := metav1.GetControllerOf(child); controller != nil {
 		return string(controller.UID)
 	}
-	return ""
+	return child.Labels[writing.OwnerLabel]
 }
 
 // checkAtRest demands that all is repaired, and that a new process has nothing to write.
@@ -286,7 +322,7 @@ func (o *operator) checkAtRest() {
 			continue
 		}
 
-		hasChild := child.UID == "" || controllerOf(child) == string(parent.UID)
+		hasChild := child.UID == "" || controllerOf(child) == o.identityOf(parent)
 		if want := messageFor(parent, hasChild); parent.Status.Message != want {
 			o.t.Errorf("the status of %s is %q; want %q", name, parent.Status.Message, want)
 		}
@@ -296,7 +332,7 @@ func (o *operator) checkAtRest() {
 			o.t.Errorf("%s is not adopted", name)
 		}
 
-		extra := &corev1.ConfigMap{Namespace: "default", Name: extraName(parent)}
+		extra := &corev1.ConfigMap{Namespace: "default", Name: o.extraName(parent)}
 		if exists := o.server.Get(o.t.Context(), extra) == nil; exists != wantsExtra(parent) {
 			o.t.Errorf("the second child of %s exists: %v; want %v", name, exists, !exists)
 		}
@@ -438,7 +474,17 @@ func (o *operator) unlabelChild(name string) {
 }
 
 func (o *operator) releaseChild(name string) {
-	o.changeChild(name, "release the child", func(child *corev1.ConfigMap) { child.OwnerReferences = nil })
+	o.changeChild(name, "release the child", func(child *corev1.ConfigMap) {
+		child.OwnerReferences = nil
+		delete(child.Labels, writing.OwnerLabel)
+	})
+}
+
+// copyChild creates an object with the labels of a child, which must never be pruned.
+func (o *operator) copyChild(name string) {
+	o.change(name, "copy the child", func(ctx context.Context, _ *corev1.Pod, child *corev1.ConfigMap) error {
+		return o.server.Create(ctx, &corev1.ConfigMap{Namespace: "default", Name: "copy-" + o.unique(), Labels: child.Labels})
+	})
 }
 
 func (o *operator) deleteChild(name string) {

@@ -1,0 +1,162 @@
+package apply_test
+
+import (
+	"bytes"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/validation"
+	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+
+	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/apply"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+//go:embed testdata/detached-v1.yaml
+var storedChildren []byte
+
+func TestDetached_recognizesTheFirstFormatOfItsLabels(t *testing.T) {
+	testFamily(t, func(f *family) {
+		rig.Must(f.t, f.Create(f.t.Context(), &corev1.Namespace{Name: "elsewhere"}))
+		rig.Must(f.t, rig.ErrorOf(f.Load(bytes.NewReader(storedChildren))))
+		f.options.Watches = []hark.Watch{hark.Owns[corev1.Secret]().Detached(), hark.Owns[rbacv1.ClusterRole]().Detached()}
+		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			return errors.Join(
+				rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("a", "elsewhere"))),
+				hark.Prune[rbacv1.ClusterRole](ctx, c, hark.ControlledBy(parent)))
+		})
+		role := &rbacv1.ClusterRole{Name: "example.com:readers-of-all-the-sites"}
+		rig.Must(f.t, f.Get(f.t.Context(), role))
+
+		f.start()
+		rig.Must(f.t, *f.failure.Load())
+		rig.WantEqual(f.t, apierrors.IsNotFound(f.Get(f.t.Context(), role)), true)
+	})
+}
+
+func TestLabelValue_isValidAndTellsObjectsApart(t *testing.T) {
+	long := strings.Repeat("a", 250)
+	isTaken := map[string]bool{}
+	for _, kind := range []schema.GroupKind{{Kind: "Site"}, {Group: "a.io", Kind: "Site"}} {
+		for _, key := range []hark.Key{
+			{Name: "a-b"}, {Namespace: "a", Name: "b"}, {Name: long + "a"}, {Name: long + "b"}, {Name: "system:管理员."},
+		} {
+			value := apply.LabelValue(kind, key)
+			if faults := validation.IsValidLabelValue(value); faults != nil || isTaken[value] {
+				t.Errorf("%s %s has the value %q, which is taken or invalid: %v", kind, key, value, faults)
+			}
+			isTaken[value] = true
+		}
+	}
+}
+
+func TestDetached_wakesTheOwnerInEveryFormOfTheCache(t *testing.T) {
+	secrets := corev1.SchemeGroupVersion.WithKind("Secret")
+	for name, prepare := range map[string]func(*family){
+		"whole":     func(f *family) { applyAs[corev1.Secret](f, hark.Owns[corev1.Secret]().Detached(), secretOf) },
+		"a view":    func(f *family) { applyAs[secretView](f, hark.Owns[secretView]().Detached(), secretOf) },
+		"on demand": func(f *family) { applyAs[corev1.Secret](f, hark.Owns[corev1.Secret]().Detached().OnDemand(), secretOf) },
+		"any owner": func(f *family) { applyAs[corev1.Secret](f, hark.Owns[corev1.Secret]().Detached().AnyOwner(), secretOf) },
+		"metadata": func(f *family) {
+			applyAs[metav1.PartialObjectMetadata](f, hark.Owns[metav1.PartialObjectMetadata]().OfKind(secrets).Detached(), secretOf)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testFamily(t, func(f *family) {
+				prepare(f)
+				f.start()
+				child := f.child()
+				f.change(child, func() { child.Data["x"] = []byte("drift") })
+				rig.WantEqual(f.t, fmt.Sprintf("%s", f.child().Data), "map[x:1 y:2]")
+
+				// The owner learns that its child is released, and that it is handed back.
+				owner := child.Labels[apply.OwnerLabel]
+				f.change(child, func() { delete(child.Labels, apply.OwnerLabel) })
+				f.wantRefusal(child)
+				f.change(child, func() { child.Labels[apply.OwnerLabel] = owner })
+				rig.Must(f.t, *f.failure.Load())
+
+				rig.Must(f.t, f.Delete(f.t.Context(), child))
+				rig.Settle(time.Second)
+				rig.WantEqual(f.t, len(f.child().OwnerReferences), 0)
+			})
+		})
+	}
+}
+
+func TestDetached_wakesNoOwnerForAStrangerThatItHasRead(t *testing.T) {
+	testFamily(t, func(f *family) {
+		shared := rig.Secret("default", "shared", "")
+		rig.Must(f.t, f.Create(f.t.Context(), shared))
+		f.options.Watches[0] = f.options.Watches[0].Detached()
+		calls := f.reconcileWith(func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+			return rig.ErrorOf(hark.Get[corev1.Secret](ctx, c, sharedKey))
+		})
+		f.start()
+		f.change(shared, func() { shared.Annotations = map[string]string{"a": "x"} })
+		rig.WantEqual(f.t, calls.Load(), 1)
+	})
+}
+
+func TestControlledBy_findsTheDetachedChildrenOfThatVeryOwner(t *testing.T) {
+	testFamily(t, func(f *family) {
+		f.options.Watches[0] = f.options.Watches[0].Detached()
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "earlier")))
+		c, _ := f.start()
+		rig.Must(f.t, f.Create(f.t.Context(), &corev1.Secret{Namespace: "default", Name: "copy", Labels: f.child().Labels}))
+		rig.Settle(time.Second)
+
+		namesOf := func(owner metav1.Object) (names []string) {
+			for _, child := range rig.List[corev1.Secret](f.t, c.Cache(), hark.ControlledBy(owner)) {
+				names = append(names, child.Name)
+			}
+			return names
+		}
+		rig.WantEqual(f.t, namesOf(f.parent), []string{"a", "earlier"})
+		rig.WantEqual(f.t, namesOf(&corev1.Pod{Namespace: "default", Name: "a", UID: "namesake"}), nil)
+	})
+}
+
+func TestDetached_worksInAUnitTest(t *testing.T) {
+	parent := rig.ConfigMap("a")
+	cache := must.Get(hark.NewCache([]runtime.Object{parent}))
+	reconcile := func(ctx context.Context, c *hark.Cache, _ hark.Key, parent *corev1.ConfigMap) (hark.Result, error) {
+		name := parent.Data["child"]
+		_, err := hark.Apply[rbacv1.ClusterRole](ctx, c, hark.Fields{"metadata": hark.Fields{"name": name}})
+		return hark.Result{}, errors.Join(err, hark.Prune[rbacv1.ClusterRole](ctx, c, hark.ControlledBy(parent), name))
+	}
+
+	for _, name := range []string{"first", "second"} {
+		parent.Data = map[string]string{"child": name}
+		must.Get(cache.Reconcile(t.Context(), parent, reconcile, hark.Owns[rbacv1.ClusterRole]().Detached()))
+		children := rig.List[rbacv1.ClusterRole](t, cache, hark.ControlledBy(parent))
+		rig.WantEqual(t, len(children), 1)
+		rig.WantEqual(t, children[0].Name, name)
+	}
+}
+
+func TestDetached_panicsUnlessItIsInEveryOwnsOfItsType(t *testing.T) {
+	for want, watches := range map[string][]hark.Watch{
+		"has Detached, but is not made by Owns": {hark.Reads[corev1.Secret]().Detached()},
+		"with and without Detached":             {hark.Owns[corev1.Secret](), hark.Owns[corev1.Secret]().InNamespaces("a").Detached()},
+	} {
+		testFamily(t, func(f *family) {
+			f.options.Watches = watches
+			defer func() { rig.WantError(f.t, fmt.Errorf("%v", recover()), want) }()
+			f.start()
+		})
+	}
+}
