@@ -136,9 +136,10 @@ func TestPrune_onARealServer(t *testing.T) {
 			h.createSibling("new", "")
 
 			// A read would show the child to the reconcile, but this only waits until it is cached.
-			rig.Must(t, eventually(t, func() bool {
-				return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(h.owner), "old") != nil
-			}))
+			isCached := func() bool { return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(h.owner), "old") != nil }
+			if err := eventually(t, isCached); err != nil {
+				return err
+			}
 			return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(h.owner))
 		})
 		rig.WantEqual(t, apierrors.IsConflict(err), true)
