@@ -433,7 +433,7 @@ func TestApply_takesNoAdminForTheCreator(t *testing.T) {
 		"who has handed the child over": func(o *childOperator) {
 			rig.Must(o.t, o.admin.Create(o.t.Context(), o.manifest(workload("", "", "")), client.FieldOwner("helm")))
 			o.edit(fmt.Sprintf("metadata: {ownerReferences: [{apiVersion: v1, kind: ServiceAccount, name: owner, "+
-				"uid: %s, controller: true}]}", o.owner.UID))
+				"uid: %s, controller: true, blockOwnerDeletion: true}]}", o.owner.UID))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
