@@ -130,7 +130,7 @@ func TestChild_hasTheNullsThatItsCRDAllows(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"Helm values", "spec: {ttl: 1, values: {limits: null}}", `{"ttl":1,"values":{"limits":null}}`},
 		{"in place of a default", "spec: {ttl: null}", `{"ttl":null}`},
-		{"beside forbidden ones", "spec: {ttl: null, note: null, items: [{note: null}]}\nstatus: null", `{"items":[{}],"ttl":null}`},
+		{"beside forbidden ones", "spec: {ttl: null, note: null, undeclared: null, items: [{note: null}]}\nstatus: null", `{"items":[{}],"ttl":null}`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := newCustomHousehold(t, config, properties).onHark()
@@ -144,6 +144,17 @@ func TestChild_hasTheNullsThatItsCRDAllows(t *testing.T) {
 			o.want("{.spec}", c.want)
 		})
 	}
+}
+
+func TestApply_leavesAnotherWritersValueWhereTheCRDForbidsItsNull(t *testing.T) {
+	h := newCustomHousehold(t, realConfig(t), `spec: {type: object, properties: {
+		size: {type: integer}, protect: {type: boolean, default: false}}}`)
+	o := h.onHark()
+	o.write("spec: {size: 1, protect: null}")
+	h.edit("spec: {protect: true}")
+	o.write("spec: {size: 2, protect: null}")
+	h.want("{.spec}", `{"protect":true,"size":2}`)
+	o.wantSettled("spec: {size: 2, protect: null}")
 }
 
 func TestApply_emptiesOneTopLevelMapAndDropsAnother(t *testing.T) {

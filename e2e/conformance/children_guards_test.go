@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	admissionv1 "k8s.io/api/admission/v1"
@@ -143,5 +144,17 @@ func TestApply_removesNothingToOvercomeARefusal(t *testing.T) {
 			rig.WantError(t, o.try(c.after), c.named)
 			rig.WantEqual(t, h.child().GetResourceVersion(), version)
 		})
+	}
+}
+
+func TestApply_blamesNobodyElseForAnInvalidConfiguration(t *testing.T) {
+	h := newHousehold(t, realConfig(t), "apps/v1 Deployment")
+	o := h.onHark()
+	o.write(workload("", "", ""))
+	h.edit("[" + addSidecar + ", {op: add, path: /spec/paused, value: true}]")
+
+	err := o.try(workload("minReadySeconds: -1", "", ""))
+	if !apierrors.IsInvalid(err) || strings.Contains(err.Error(), "admin") {
+		t.Errorf("Apply has returned %v; want only the server's error", err)
 	}
 }

@@ -201,3 +201,14 @@ func TestRivals_leaveTheNodePortToAPortThatHasLostItsName(t *testing.T) {
 	o.write(text)
 	rig.WantEqual(t, h.content(), want)
 }
+
+func TestRivals_leaveTheOtherFieldsOfAnEditedPort(t *testing.T) {
+	h := newHousehold(t, realConfig(t), "v1 Service")
+	const text = "spec: {ports: [{name: http, port: 80}]}"
+	o := h.onHark()
+	o.write(text)
+	h.edit("spec: {ports: [{name: http, port: 81, targetPort: 15001, appProtocol: h2c}]}")
+	o.write(text)
+	h.want("{.spec.ports[*]}", `{"appProtocol":"h2c","name":"http","port":80,"protocol":"TCP","targetPort":15001}`)
+	o.wantSettled(text)
+}

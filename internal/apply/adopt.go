@@ -29,6 +29,9 @@ func (w *write) checkOrphan() error {
 		}
 	}
 
+	// A child from the time when its kind was detached says whose it is.
+	wasDetached := DetachedOwner(w.owner.ChildKind, w.child) == w.owner.labelValue()
+
 	switch {
 	case w.child.UID() == w.owner.Object.UID():
 		return notAdopted("it is the reconciled object")
@@ -36,6 +39,8 @@ func (w *write) checkOrphan() error {
 		return notAdopted("it is being deleted")
 	case w.owner.Object.Deleting():
 		return notAdopted("the owner is being deleted")
+	case wasDetached:
+		return nil
 	case len(names) == 0:
 		return notAdopted("the configuration has no label by which to recognize it")
 	case len(unset) > 0:

@@ -58,6 +58,7 @@ func TestNewConfig_keepsOnlyTheNullsThatMeanSomething(t *testing.T) {
 	}{
 		{custom, untypedConfig{"a": nil, "b": (*int)(nil), "c": []int(nil), "d/e": map[string]int(nil)}, `{"a":null}`},
 		{custom, untypedConfig{"a": []byte(nil), "b": map[string][]byte{"c": nil}}, `{"a":"","b":{"c":""}}`},
+		{custom, untypedConfig{"a": json.RawMessage("null"), "b": json.RawMessage(nil)}, `{"a":null}`},
 		{custom, []any{nil, untypedConfig{"a": nil, "b": []int(nil)}}, `[null,{"a":null}]`},
 		{custom, json.RawMessage(`{"a": null, "metadata": {"creationTimestamp": null}}`), `{"a":null,"metadata":{}}`},
 		{custom, typedSpec{Values: runtime.RawExtension{Raw: []byte(`{"limits": null}`)}, Free: map[string]any{"a": nil}},

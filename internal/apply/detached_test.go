@@ -130,19 +130,32 @@ func TestControlledBy_findsTheDetachedChildrenOfThatVeryOwner(t *testing.T) {
 	})
 }
 
+func TestAdopt_takesBackAChildThatWasDetached(t *testing.T) {
+	testFamily(t, func(f *family) {
+		withoutLabels := func(*corev1.ConfigMap) runtime.ApplyConfiguration { return applycore.Secret("a", "") }
+		for _, w := range []hark.Watch{hark.Owns[corev1.Secret]().Detached(), hark.Owns[corev1.Secret]().Adopt()} {
+			applyAs[corev1.Secret](f, w, withoutLabels)
+			_, stop := f.start()
+			rig.Must(f.t, stop())
+		}
+		f.wantChild("map[]")
+		rig.WantEqual(f.t, len(f.child().Labels), 0)
+	})
+}
+
 func TestDetached_worksInAUnitTest(t *testing.T) {
 	parent := rig.ConfigMap("a")
 	cache := must.Get(hark.NewCache([]runtime.Object{parent}))
 	reconcile := func(ctx context.Context, c *hark.Cache, _ hark.Key, parent *corev1.ConfigMap) (hark.Result, error) {
 		name := parent.Data["child"]
-		_, err := hark.Apply[rbacv1.ClusterRole](ctx, c, hark.Fields{"metadata": hark.Fields{"name": name}})
-		return hark.Result{}, errors.Join(err, hark.Prune[rbacv1.ClusterRole](ctx, c, hark.ControlledBy(parent), name))
+		_, err := hark.Apply[corev1.Secret](ctx, c, applycore.Secret(name, "elsewhere"))
+		return hark.Result{}, errors.Join(err, hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), name))
 	}
 
 	for _, name := range []string{"first", "second"} {
 		parent.Data = map[string]string{"child": name}
-		must.Get(cache.Reconcile(t.Context(), parent, reconcile, hark.Owns[rbacv1.ClusterRole]().Detached()))
-		children := rig.List[rbacv1.ClusterRole](t, cache, hark.ControlledBy(parent))
+		must.Get(cache.Reconcile(t.Context(), parent, reconcile, hark.Owns[corev1.Secret]().Detached()))
+		children := rig.List[corev1.Secret](t, cache, hark.ControlledBy(parent))
 		rig.WantEqual(t, len(children), 1)
 		rig.WantEqual(t, children[0].Name, name)
 	}

@@ -148,6 +148,9 @@ func lastName(path fieldpath.Path) string {
 	return ""
 }
 
+// isItem reports whether a path ends with an item of a list.
+func isItem(path fieldpath.Path) bool { return path[len(path)-1].FieldName == nil }
+
 // hasPartOf reports whether a set has a field, or anything inside of it.
 func hasPartOf(set *fieldpath.Set, path fieldpath.Path) bool {
 	return set.Has(path) || !setBelow(set, path).Empty()

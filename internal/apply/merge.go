@@ -73,11 +73,10 @@ func (m *merger) isSelector(path fieldpath.Path) bool {
 // withoutDropped returns what stays of a value that the configuration lacks, or absent.
 func (m *merger) withoutDropped(path fieldpath.Path, live any) any {
 	// An item of a list stays only for those who own the item itself.
-	isItem := path[len(path)-1].FieldName == nil
 	switch {
 	case !hasPartOf(m.own, path):
 		return live
-	case !hasPartOf(m.others, path), isItem && !m.others.Has(path):
+	case !hasPartOf(m.others, path), isItem(path) && !m.others.Has(path):
 		return absent{}
 	}
 	m.shared.Insert(path)
@@ -166,9 +165,7 @@ func (m *merger) mergeItems(path fieldpath.Path, keyNames []string, live, given 
 		}
 		if i := editedPort(m.kind, item, given, len(live) == 1); i >= 0 && m.claimRemoval(at) {
 			replaces[n] = i
-			if len(given) == 1 {
-				ours[i] = withNodePort(ours[i], item)
-			}
+			ours[i] = restoredPort(given[i], item, len(given) == 1)
 		}
 	}
 

@@ -1,23 +1,26 @@
 package apply
 
 import (
+	"context"
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
 	"errors"
 	"io"
-	"reflect"
 	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
 // A null in the JSON of a configuration has one of two origins. Most are what has become of a
 // nil map, slice or pointer, or of a zero time, and mean that the field is not set. But an
 // untyped nil, or a null in raw JSON, is a value in a custom resource, as in the values of a
-// Helm chart. Those are sent, and left out only if the CRD forbids them.
+// Helm chart. Those are sent wherever the server stores them.
 
 // replaceNilValues changes those nulls in the fields of a configuration that stand for a Go
 // value. It drops them, but makes a nil []byte in a map an empty string.
@@ -59,6 +62,10 @@ func nullReplacements(given any) (map[jsontext.Pointer]any, error) {
 			for name := range *value {
 				replacements[at.AppendToken(name)] = ""
 			}
+		case *json.RawMessage:
+			if *value == nil {
+				replacements[at] = absent{}
+			}
 		default:
 			if replacements[at] == nil {
 				replacements[at] = absent{}
@@ -88,26 +95,55 @@ func dropNulls(value any) {
 	visitNulls(value, "", func(parent map[string]any, name string, _ jsontext.Pointer) { delete(parent, name) })
 }
 
-// withoutRefusedNulls returns the configuration without the nulls that an error refuses, or
-// nil if it refuses none.
-func (c *Config) withoutRefusedNulls(refusal error) *Config {
-	causes := causesOf(refusal, isWrongType)
-	if len(causes) == 0 {
+// dropForbiddenNulls removes the nulls from the configuration that the CRD does not allow. The
+// apply itself would tell that too late: if such a field has a default, the server puts that in
+// place of another writer's value.
+func (w *write) dropForbiddenNulls(ctx context.Context) error {
+	wanted := nullPatterns(w.config.fields)
+	if len(wanted) == 0 || w.child != nil && w.nullsIn(w.child).IsSuperset(wanted) {
 		return nil
 	}
+	result, err := w.dryRunConfig(ctx)
+	if err != nil {
+		return err
+	}
 
-	rest := *c
-	rest.fields = runtime.DeepCopyJSON(c.fields)
-	visitNulls(rest.fields, "", func(parent map[string]any, name string, at jsontext.Pointer) {
-		if slices.Contains(causes, patternAt(c.fields, at)) {
+	allowed := w.nullsIn(result)
+	fields := runtime.DeepCopyJSON(w.config.fields)
+	visitNulls(fields, "", func(parent map[string]any, name string, at jsontext.Pointer) {
+		if !allowed.Has(patternAt(fields, at)) {
 			delete(parent, name)
 		}
 	})
-	if reflect.DeepEqual(rest.fields, c.fields) {
-		return nil
+	w.config = &Config{Kind: w.config.Kind, Key: w.config.Key, fields: fields, digest: digestOf(fields)}
+	return nil
+}
+
+// dryRunConfig returns what the server would make of the configuration. It sends a create or
+// a patch, because these prune the nulls that an apply would be refused for.
+func (w *write) dryRunConfig(ctx context.Context) (*wire.Object, error) {
+	if w.child == nil {
+		return w.dryRun().create(ctx, w.config.fields)
 	}
-	rest.digest = digestOf(rest.fields)
-	return &rest
+	_, values, err := w.fetchMerge(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return w.dryRun().replace(ctx, w.child, values)
+}
+
+// nullsIn returns the nullPatterns of a state of the child, or none if it cannot be decoded.
+func (w *write) nullsIn(child *wire.Object) sets.Set[pattern] {
+	fields, _ := fieldsAs(w.kind, child, unstructuredType)
+	return nullPatterns(fields)
+}
+
+// nullPatterns returns the fields of an object that are null. All items of a list have one
+// schema, so their indexes do not matter.
+func nullPatterns(fields map[string]any) sets.Set[pattern] {
+	patterns := sets.New[pattern]()
+	visitNulls(fields, "", func(_ map[string]any, _ string, at jsontext.Pointer) { patterns.Insert(patternAt(fields, at)) })
+	return patterns
 }
 
 // patternAt returns the pattern of a place in a tree.

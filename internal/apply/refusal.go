@@ -63,12 +63,12 @@ func (p pattern) isIn(other pattern) bool {
 	return other == "" || strings.HasPrefix(strings.ToLower(string(p))+".", strings.ToLower(string(other))+".")
 }
 
-// isBeside reports whether p is in the same map as another pattern, at any depth.
-func (p pattern) isBeside(other pattern) bool {
-	if i := strings.LastIndex(string(other), "."); i >= 0 {
-		other = other[:i]
+// parent returns the map or the item that has p. A top-level field is its own parent.
+func (p pattern) parent() pattern {
+	if i := strings.LastIndex(string(p), "."); i >= 0 {
+		return p[:i]
 	}
-	return p.isIn(other)
+	return p
 }
 
 // maxNamedFields limits the fields of other writers in an error.
@@ -77,7 +77,7 @@ const maxNamedFields = 8
 // explain adds to a 422 the fields of other writers that its causes point to.
 func (w *write) explain(ctx context.Context, refusal error) error {
 	causes := causesOf(refusal, isInvalidField)
-	if len(causes) == 0 {
+	if len(causes) == 0 || w.child == nil {
 		return refusal
 	}
 	owners, err := w.fetchOwners(ctx, w.child)
@@ -85,43 +85,69 @@ func (w *write) explain(ctx context.Context, refusal error) error {
 		return refusal
 	}
 
-	// The fields beside a cause count too, because the error for a request above a limit
-	// names only the request.
-	var inside, beside []string
-	for _, e := range owners.entries {
-		if e.Manager == w.manager || e.Subresource == "status" {
-			continue
-		}
-		for _, path := range foreignFields(e.set, owners.own, causes) {
-			name := fmt.Sprintf("%s by %q", nameOf(path), e.Manager)
-			if slices.ContainsFunc(causes, patternOf(path).isIn) {
-				inside = append(inside, name)
-			} else {
-				beside = append(beside, name)
-			}
-		}
-	}
-
-	names := slices.Concat(inside, beside)
+	names := w.suspectsOf(causes, owners)
 	switch {
 	case len(names) == 0:
 		return refusal
 	case len(names) > maxNamedFields:
 		names = append(names[:maxNamedFields], fmt.Sprintf("and %d more", len(names)-maxNamedFields))
 	}
-	return fmt.Errorf("%w (Apply removes no field of another writer to make room; these may be in the way: %s)",
-		refusal, strings.Join(names, ", "))
+	return fmt.Errorf("%w (unless the configuration itself is invalid, a field of another writer is in the way, "+
+		"which Apply does not remove; see %s)", refusal, strings.Join(names, ", "))
 }
 
-// foreignFields returns the fields of a set that are beside a cause, and of which the manager
-// owns no part. An item of a list stands for all its fields.
-func foreignFields(set, own *fieldpath.Set, causes []pattern) (fields []fieldpath.Path) {
+// suspectsOf names the fields of other writers that some causes point to, the closest first.
+func (w *write) suspectsOf(causes []pattern, owners *fieldOwners) []string {
+	// The fields beside a cause count too, because the error for a request above a limit
+	// names only the request. But the spec of a built-in kind has too many unrelated ones.
+	var around []pattern
+	for _, cause := range causes {
+		if cause.parent() != "spec" || !isBuiltInKind(w.kind.GVK) {
+			around = append(around, cause.parent())
+		}
+	}
+	isInside := func(path fieldpath.Path) bool {
+		p := patternOf(path)
+		return slices.ContainsFunc(causes, func(cause pattern) bool { return p.isIn(cause) || p == cause.parent() && isItem(path) })
+	}
+	isBeside := func(path fieldpath.Path) bool {
+		for n := range path {
+			if slices.Contains(around, patternOf(path[:n])) && hasPartOf(owners.own, path[:n]) {
+				return true
+			}
+		}
+		return false
+	}
+
+	var inside, beside []string
+	for _, e := range owners.entries {
+		if e.Manager == w.manager || e.Subresource == "status" {
+			continue
+		}
+		isSuspect := func(path fieldpath.Path) bool {
+			return !hasPartOf(owners.own, path) && (isInside(path) || isBeside(path))
+		}
+		for _, path := range findFields(e.set, isSuspect) {
+			name := fmt.Sprintf("%s by %q", nameOf(path), e.Manager)
+			if isInside(path) {
+				inside = append(inside, name)
+			} else {
+				beside = append(beside, name)
+			}
+		}
+	}
+	return append(inside, beside...)
+}
+
+// findFields returns the values of a set that match. An item of a list that matches stands for
+// all its fields.
+func findFields(set *fieldpath.Set, matches func(fieldpath.Path) bool) (fields []fieldpath.Path) {
 	var visit func(parent fieldpath.Path, set *fieldpath.Set)
 	visit = func(parent fieldpath.Path, set *fieldpath.Set) {
 		for _, e := range elementsOf(set) {
 			path, parts := below(parent, e), set.WithPrefix(e)
-			isWhole := parts.Empty() || e.FieldName == nil && set.Members.Has(e)
-			if isWhole && !hasPartOf(own, path) && slices.ContainsFunc(causes, patternOf(path).isBeside) {
+			isWhole := parts.Empty() || isItem(path) && set.Members.Has(e)
+			if isWhole && matches(path) {
 				fields = append(fields, path)
 			} else {
 				visit(path, parts)

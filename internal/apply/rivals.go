@@ -162,15 +162,22 @@ func editedPort(kind schema.GroupKind, port any, given []any, isOnly bool) int {
 	})
 }
 
-// withNodePort returns the only port of a Service with the nodePort of the one that it
-// replaces. The server keeps that only if the two have the same name.
-func withNodePort(port, replaced any) any {
-	fields, isMap := port.(map[string]any)
-	nodePort := fieldOf(replaced, "nodePort")
-	if !isMap || fields["nodePort"] != nil || nodePort == (absent{}) {
-		return port
+// restoredPort returns a given port with those fields of its edit that are no rivals. If the
+// name was edited too, it may be a port for something else, and passes on only its nodePort,
+// and only if no other port could want that.
+func restoredPort(given, edited any, isOnly bool) any {
+	fields, _ := given.(map[string]any)
+	old, _ := edited.(map[string]any)
+
+	restored := map[string]any{}
+	for name, value := range old {
+		// These default to the number, and must follow it.
+		isDefault := name == "targetPort" && value == old["port"] || name == "hostPort" && value == old["containerPort"]
+		stays := old["name"] == fields["name"] && name != "protocol" && !isDefault
+		if stays || name == "nodePort" && isOnly {
+			restored[name] = value
+		}
 	}
-	fields = maps.Clone(fields)
-	fields["nodePort"] = nodePort
-	return fields
+	maps.Copy(restored, fields)
+	return restored
 }

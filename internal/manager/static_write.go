@@ -153,6 +153,12 @@ func (r *staticReader) writableKindOf(c *Cache, t reflect.Type, content any) (*w
 	if err != nil {
 		return nil, err
 	}
+	if watched.isDetached() && namespace != "" {
+		// No given object may tell that this namespace exists.
+		if err := r.server.CreateNamespace(namespace); err != nil {
+			return nil, err
+		}
+	}
 	if object, isObject := content.(metav1.Object); isObject && !reflect.ValueOf(content).IsNil() {
 		r.servedKindNamed(watched.kind.GVK).completeIfGiven(object)
 	}
