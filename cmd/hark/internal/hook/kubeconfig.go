@@ -4,8 +4,8 @@ package hook
 // "kubectl config" in one run cannot redirect the writes of another. It must be
 // safe for concurrent use.
 type Kubeconfigs interface {
-	// Acquire returns a kubeconfig that is prepared for an object in a namespace.
-	// That is "" for a cluster-scoped object.
+	// Acquire returns a kubeconfig with a default namespace, which hark never
+	// changes afterwards. "" stands for hark's own default namespace.
 	Acquire(namespace string) (Kubeconfig, error)
 }
 
@@ -15,8 +15,8 @@ type Kubeconfig interface {
 	// default namespace.
 	Env() []string
 
-	// Prepare readies the file for the next object of the same process.
-	Prepare(namespace string) error
+	// Restore writes the file again if it has been removed.
+	Restore() error
 
 	// Release is called when the process has ended. After a run of Once, it is not
 	// called before the jobs that outlive the run have ended too.
@@ -34,6 +34,6 @@ func acquireKubeconfig(from Kubeconfigs, namespace string) (Kubeconfig, error) {
 // noKubeconfig leaves a program with the KUBECONFIG of its Command.
 type noKubeconfig struct{}
 
-func (noKubeconfig) Env() []string        { return nil }
-func (noKubeconfig) Prepare(string) error { return nil }
-func (noKubeconfig) Release()             {}
+func (noKubeconfig) Env() []string  { return nil }
+func (noKubeconfig) Restore() error { return nil }
+func (noKubeconfig) Release()       {}

@@ -27,6 +27,10 @@ type Stream struct {
 	// Kubeconfigs provides the file for KUBECONFIG. It may be nil.
 	Kubeconfigs Kubeconfigs
 
+	// Namespace is what Kubeconfigs.Acquire gets for each program. It does not follow
+	// the requests, because a client loads its kubeconfig only once.
+	Namespace string
+
 	// KillAfter is the time between asking a program to end and killing it; 0 or
 	// less means process.DefaultKillAfter.
 	KillAfter time.Duration
@@ -59,7 +63,7 @@ type streamSlot struct {
 func (s *Stream) Run(ctx context.Context, r *Request) (Result, error) {
 	slot := s.acquireSlot()
 	defer s.releaseSlot(slot)
-	if err := s.ensureRunning(slot, r.Key.Namespace); err != nil {
+	if err := s.ensureRunning(slot); err != nil {
 		return Result{}, err
 	}
 
@@ -137,11 +141,11 @@ func (s *Stream) dropProgram(slot *streamSlot) {
 	slot.program = nil
 }
 
-// ensureRunning starts a program if none is running, and prepares its kubeconfig
-// for an object in a namespace.
-func (s *Stream) ensureRunning(slot *streamSlot, namespace string) error {
+// ensureRunning starts a program if none is running, and makes sure that it has
+// its kubeconfig.
+func (s *Stream) ensureRunning(slot *streamSlot) error {
 	if slot.isRunning() {
-		return slot.kubeconfig.Prepare(namespace)
+		return slot.kubeconfig.Restore()
 	}
 
 	if slot.program != nil {
@@ -149,7 +153,7 @@ func (s *Stream) ensureRunning(slot *streamSlot, namespace string) error {
 		s.dropProgram(slot)
 	}
 
-	kubeconfig, err := acquireKubeconfig(s.Kubeconfigs, namespace)
+	kubeconfig, err := acquireKubeconfig(s.Kubeconfigs, s.Namespace)
 	if err != nil {
 		return err
 	}

@@ -162,7 +162,7 @@ func TestStream_prefersTheRunningProgramThatWasUsedLast(t *testing.T) {
 	s, _ := newStream(t, "answer")
 	slots := []*streamSlot{s.acquireSlot(), s.acquireSlot(), s.acquireSlot()}
 	for _, slot := range slots[:2] {
-		if err := s.ensureRunning(slot, ""); err != nil {
+		if err := s.ensureRunning(slot); err != nil {
 			t.Error(err)
 		}
 	}
@@ -222,7 +222,7 @@ func TestStream_givesConcurrentRunsTheirOwnPrograms(t *testing.T) {
 		// No slot is released before the end of the test, so each run gets its own.
 		streamSlot := s.acquireSlot()
 		running.Go(func() {
-			if err := s.ensureRunning(streamSlot, ""); err != nil {
+			if err := s.ensureRunning(streamSlot); err != nil {
 				t.Error(err)
 			}
 			text, err := streamSlot.program.roundTrip(t.Context(), question("pid"), time.Second)

@@ -4,6 +4,7 @@ package root
 
 import (
 	"bufio"
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -46,6 +49,21 @@ func init() {
 			if len(os.Args) > 1 {
 				context.Namespace = os.Args[1]
 				_ = clientcmd.WriteToFile(*config, os.Getenv("KUBECONFIG"))
+			}
+			answerDone(in.Bytes())
+		}
+	}
+	roles["reads-settings"] = func() { // loads its kubeconfig once, and names no namespace
+		loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
+			clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{})
+		namespace, _, _ := loader.Namespace()
+		configMaps := coreclient.NewForConfigOrDie(must.Get(loader.ClientConfig())).ConfigMaps(namespace)
+
+		for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+			if settings, err := configMaps.Get(context.Background(), "x", metav1.GetOptions{}); err != nil {
+				fmt.Println(err)
+			} else {
+				fmt.Printf("read %s/%s\n", settings.Namespace, settings.Name)
 			}
 			answerDone(in.Bytes())
 		}
@@ -163,7 +181,8 @@ echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","s
 	}
 }
 
-func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
+// newClusterOfTenants returns a cluster with two ConfigMaps in each of the namespaces a and b.
+func newClusterOfTenants(t *testing.T) *cluster {
 	c := newCluster(t, harktest.Options{})
 	for _, name := range []string{"a", "b"} {
 		c.do(c.Create(t.Context(), &corev1.Namespace{
@@ -173,14 +192,17 @@ func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
 			c.do(c.Create(t.Context(), &corev1.ConfigMap{Namespace: name, Name: object}))
 		}
 	}
+	return c
+}
+
+func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
+	c := newClusterOfTenants(t)
 
 	// The value is what the program gets in HARK_DEFAULT_NAMESPACE.
 	for args, own := range map[string]string{
 		"cm -n a,b -- PROGRAM":                        "a",
-		"cm -n a,b --stream -- PROGRAM":               "a",
 		"cm -n a,b -- PROGRAM edited":                 "a",
 		"cm -A -- PROGRAM edited":                     "default",
-		"cm -A --stream -- PROGRAM":                   "default",
 		"cm -A -n ops -- PROGRAM":                     "ops",
 		"cm:n=a,b -- PROGRAM":                         "default",
 		"cm --namespace-selector team=web -- PROGRAM": "default",
@@ -195,6 +217,51 @@ func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
 			if strings.Count(hark.out.String(), want) != 2 {
 				t.Errorf("%s: want twice %q\n%s%s", args, want, hark.out, hark.err)
 			}
+		}
+	}
+}
+
+func TestRun_givesAStreamADefaultNamespaceOnlyIfItServesOne(t *testing.T) {
+	c := newClusterOfTenants(t)
+
+	const refused = `invalid namespace "HARK-STREAM-HAS-NO-DEFAULT-NAMESPACE/`
+	for args, want := range map[string]string{
+		"cm -n b":                          "read b/x",
+		"cm:n=b -n a":                      "read b/x",
+		"cm,namespaces -n b":               "read b/x",
+		"namespaces -A -n b":               "read b/x",
+		"cm -n b --related all=cm:n=a":     "read b/x",
+		"cm -n a,b":                        refused,
+		"cm:n=a,b":                         refused,
+		"cm:n=b namespaces/a -n a":         refused,
+		"cm -A":                            refused,
+		"cm -A -n a":                       refused,
+		"cm --namespace-selector team=web": refused,
+	} {
+		words := strings.Fields("--once --stream --workers=1 " + args)
+		hark := c.run(append(words, "--", program(t, "reads-settings"))...)
+		hark.exit()
+
+		out := hark.out.String()
+		if requests := strings.Count(out, "\n"); requests == 0 || strings.Count(out, want) != requests {
+			t.Errorf("%s: want %q for each request\n%s%s", args, want, out, hark.err)
+		}
+	}
+}
+
+// A program of --stream may itself call hark.
+func TestRun_refusesTheNamespaceOfTheContextOnlyIfItUsesIt(t *testing.T) {
+	c := newClusterOfTenants(t)
+	c.editKubeconfig(func(k *api.Config) { k.Contexts[k.CurrentContext].Namespace = "no/name" })
+
+	for args, isRefused := range map[string]bool{
+		"cm": true, "cm -n a": false, "cm -A": false, "cm:n=a": false, "namespaces": false,
+	} {
+		words := append([]string{"hark", "run", "--kubeconfig", c.kubeconfig, "--once", "--dry-run"},
+			strings.Fields(args)...)
+		got := run(t.Context(), nil, append(words, "--", program(t, "server"))...)
+		if strings.Contains(got.err, `invalid namespace "no/name"`) != isRefused || (got.code != 0) != isRefused {
+			t.Errorf("%s: %s", args, got)
 		}
 	}
 }

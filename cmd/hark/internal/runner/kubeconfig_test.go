@@ -200,7 +200,7 @@ func TestShareConnection_leavesAFileThatTheProgramHasEdited(t *testing.T) {
 		rig.Must(t, os.WriteFile(s.path, []byte(edited), 0o600))
 
 		s.awaitPoll()
-		rig.Must(t, s.file.Prepare("default"))
+		rig.Must(t, s.file.Restore())
 		s.expectToken("own")
 	})
 }

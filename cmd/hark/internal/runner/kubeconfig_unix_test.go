@@ -87,7 +87,7 @@ func TestShareConnection_refusesADirectoryOfAnotherUser(t *testing.T) {
 		s.replaceDirectory()
 		s.logIn(ca, "two")
 
-		if err := s.file.Prepare("default"); err == nil || !strings.Contains(err.Error(), "another user") {
+		if err := s.file.Restore(); err == nil || !strings.Contains(err.Error(), "another user") {
 			t.Errorf("the error before a run is %v; want one about another user", err)
 		}
 		files := must.Get(os.ReadDir(filepath.Dir(s.path)))
@@ -97,7 +97,7 @@ func TestShareConnection_refusesADirectoryOfAnotherUser(t *testing.T) {
 
 		own.Uid--
 		rig.Must(t, os.RemoveAll(filepath.Dir(s.path)))
-		rig.Must(t, s.file.Prepare("default"))
+		rig.Must(t, s.file.Restore())
 		s.expectToken("two")
 	})
 }

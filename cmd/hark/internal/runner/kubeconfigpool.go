@@ -36,7 +36,8 @@ const (
 // kubeconfigPool implements hook.Kubeconfigs. It is safe for concurrent use.
 //
 // The default namespace of a file is that of its run's object, so that a program
-// which names no namespace cannot reach another object of the same name.
+// which names no namespace cannot reach another object of the same name. For --stream,
+// see streamNamespace.
 //
 // A released file stays, and a later run in the same namespace gets it again, unless
 // somebody has edited it. It never passes to a run in another namespace, because a
@@ -50,8 +51,7 @@ type kubeconfigPool struct {
 
 	mu       sync.Mutex // guards the fields below, and those of the files
 	dir      *keptDir
-	config   *api.Config        // the newest connection, even if it could not be written
-	template kubeconfigTemplate // of config, or of an earlier one
+	config   *api.Config // the newest connection, even if it could not be written
 	inUse    map[*kubeconfigFile]bool
 	idle     []*kubeconfigFile // in the order of their release
 	held     []*kubeconfigFile // discarded, but a job was still using them
@@ -64,7 +64,7 @@ type kubeconfigFile struct {
 	name string // in the pool's directory
 	path string
 
-	namespace string // the default namespace that hark has chosen
+	namespace string // the default namespace that hark has chosen; it never changes
 
 	// written is the pool's config at the last successful write. The pool
 	// replaces its config only by a different one, so the pointers can be compared.
@@ -84,8 +84,8 @@ func (p *kubeconfigPool) Acquire(namespace string) (hook.Kubeconfig, error) {
 	f := p.takeIdle(namespace)
 	if f == nil {
 		name := rand.Text()
-		f = &kubeconfigFile{pool: p, name: name, path: filepath.Join(p.dir.path, name)}
-		if err := f.write(namespace); err != nil {
+		f = &kubeconfigFile{pool: p, name: name, path: filepath.Join(p.dir.path, name), namespace: namespace}
+		if err := f.write(); err != nil {
 			return nil, p.explain(err)
 		}
 	}
@@ -196,15 +196,14 @@ func (f *kubeconfigFile) Release() {
 	}
 }
 
-// Prepare implements hook.Kubeconfig.
-func (f *kubeconfigFile) Prepare(namespace string) error {
+// Restore implements hook.Kubeconfig.
+func (f *kubeconfigFile) Restore() error {
 	p := f.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
 	// Credentials that could not be renewed may still be valid.
-	namespace = cmp.Or(namespace, p.defaultNamespace)
-	if namespace == f.namespace && p.dir.has(f.name) {
+	if p.dir.has(f.name) {
 		return nil
 	}
 
@@ -215,7 +214,7 @@ func (f *kubeconfigFile) Prepare(namespace string) error {
 		return nil
 	}
 
-	if err := f.write(namespace); err != nil {
+	if err := f.write(); err != nil {
 		return p.explain(err)
 	}
 	return nil
@@ -228,31 +227,27 @@ func (f *kubeconfigFile) update() error {
 	if f.written == f.pool.config && f.pool.dir.has(f.name) {
 		return nil
 	}
-	return f.write(f.namespace)
+	return f.write()
 }
 
-// write gives the file the pool's connection and a default namespace. It keeps what
-// the program has changed otherwise, including the namespace if hark's choice stays
-// the same. The caller holds the pool's mu.
-func (f *kubeconfigFile) write(namespace string) error {
+// write gives the file the pool's connection. It keeps what the program has changed
+// otherwise, including the namespace. The caller holds the pool's mu.
+func (f *kubeconfigFile) write() error {
 	p := f.pool
 	if p.isClosed {
 		return fs.ErrClosed
 	}
 
-	unedited, err := p.template.render(p.config, namespace)
+	config := withNamespace(p.config, f.namespace)
+	unedited, err := clientcmd.Write(*config)
 	if err != nil {
 		return err
 	}
 
 	content := unedited
 	if edited := f.loadEdited(); edited != nil {
-		config := withNamespace(p.config, namespace)
 		maps.Copy(edited.Clusters, config.Clusters)
 		maps.Copy(edited.AuthInfos, config.AuthInfos)
-		if namespace != f.namespace {
-			maps.Copy(edited.Contexts, config.Contexts)
-		}
 		content, err = clientcmd.Write(*edited)
 		if err != nil {
 			return err
@@ -262,10 +257,16 @@ func (f *kubeconfigFile) write(namespace string) error {
 	if err := p.dir.write(f.name, content); err != nil {
 		return err
 	}
-	f.namespace = namespace
 	f.written = p.config
 	f.unedited = unedited
 	return nil
+}
+
+// withNamespace returns a copy of config whose current context has a namespace.
+func withNamespace(config *api.Config, namespace string) *api.Config {
+	config = config.DeepCopy()
+	config.Contexts[config.CurrentContext].Namespace = namespace
+	return config
 }
 
 // loadEdited returns what the file holds, or nil if it is unedited, missing or

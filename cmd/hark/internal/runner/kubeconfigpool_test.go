@@ -8,9 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"k8s.io/client-go/rest"
-
-	"github.com/gocampus/hark/cmd/hark/internal/connect"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -40,29 +37,12 @@ func TestShareConnection_keepsFewFilesForManyNamespaces(t *testing.T) {
 	})
 }
 
-// With --stream and -A, each request may be for another namespace.
-func BenchmarkPrepare_forAnotherNamespace(b *testing.B) {
-	ca, _ := authorities()
-	config := &rest.Config{Host: "https://server.test", CAData: ca, BearerToken: "token"}
-	pool := &kubeconfigPool{
-		dir:    must.Get(keepDir(b.TempDir())),
-		config: must.Get(connect.KubeconfigFor(config, "")),
-		inUse:  map[*kubeconfigFile]bool{},
-	}
-	defer pool.close()
-
-	file := must.Get(pool.Acquire("default"))
-	for n := 0; b.Loop(); n++ {
-		rig.Must(b, file.Prepare(fmt.Sprint("team-", n)))
-	}
-}
-
 func TestShareConnection_writesANamespaceThatLooksLikeAnotherType(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := share(t, Flags{}, "one")
 		for _, namespace := range []string{"123", "no", "null", "1e3"} {
-			rig.Must(t, s.file.Prepare(namespace))
-			rig.WantEqual(t, namespaceIn(s.path), namespace)
+			file := must.Get(s.runner.kubeconfigs.Acquire(namespace))
+			rig.WantEqual(t, namespaceIn(strings.TrimPrefix(file.Env()[0], "KUBECONFIG=")), namespace)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
 
@@ -165,6 +166,10 @@ func (c *Cluster) ResolveTargets(ctx context.Context) ([]ResolvedTarget, error) 
 		// cluster-scoped, package follow ignores the namespaces.
 		mayBeNamespaced := missing != nil || kind.Namespaced
 		for _, s := range c.selections(t, mayBeNamespaced) {
+			// The namespace of the context has not been checked yet.
+			if len(content.IsPathSegmentName(s.Namespace)) > 0 {
+				return nil, connect.CheckNamespaceName(c.env, s.Namespace)
+			}
 			if missing != nil {
 				out = append(out, ResolvedTarget{Selection: s, Target: t, Missing: missing})
 				continue

@@ -31,7 +31,8 @@ Its stdout and stderr are passed on, and are never taken for an answer.
 
 With --stream, one program per worker is kept running. It reads one request per line, and
 writes an answer for each to HARK_RESULT. The answer repeats the id of the request:
-{"id":"…"} means done, and {"id":"…","error":"reason"} failed.
+{"id":"…"} means done, and {"id":"…","error":"reason"} failed. If hark watches several
+namespaces, such a program has no default namespace, and must name one in each call.
 
 hark misses a deletion that happens while no process works. With --finalizer, the object
 stays until the program has handled its DELETED. Leaving the selectors is no deletion.
@@ -57,7 +58,7 @@ HARK_NAMESPACE、HARK_NAME、HARK_CAUSE、HARK_ATTEMPT 等中。ARGS 里的 {nam
 
 加 --stream 时，每个 worker 保持一个常驻程序：它每行读入一个请求，再把应答写入
 HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"…","error":"出错原因"}
-表示失败。
+表示失败。监听多个命名空间时，常驻程序没有默认命名空间，每次调用都要指明。
 
 没有进程在工作时发生的删除会被漏掉。加 --finalizer 后，对象会保留到程序处理完它的
 DELETED 为止。对象不再匹配选择器不算删除。
