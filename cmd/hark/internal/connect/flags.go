@@ -51,9 +51,7 @@ func AddFlags(env *cmdutil.Env, cmd *cobra.Command) *Flags {
 	return f
 }
 
-// addNamespaces adds the comma-separated names of one --namespace flag. It
-// keeps the names sorted, so that replicas that are given them in different
-// orders still use the same Lease for leader election.
+// addNamespaces adds the comma-separated names of one --namespace flag.
 func (f *Flags) addNamespaces(list string) error {
 	// kubectl ignores an empty value too.
 	if list == "" {
@@ -65,11 +63,11 @@ func (f *Flags) addNamespaces(list string) error {
 		if err != nil || name == "" {
 			return errors.New("a namespace may not be empty")
 		}
-		f.Namespaces = append(f.Namespaces, name)
+		if !slices.Contains(f.Namespaces, name) {
+			f.Namespaces = append(f.Namespaces, name)
+		}
 	}
 
-	slices.Sort(f.Namespaces)
-	f.Namespaces = slices.Compact(f.Namespaces)
 	f.Overrides.Context.Namespace = f.Namespaces[0]
 	return nil
 }

@@ -201,6 +201,8 @@ func TestRun_givesEachRunItsOwnDefaultNamespace(t *testing.T) {
 	// The value is what the program gets in HARK_DEFAULT_NAMESPACE.
 	for args, own := range map[string]string{
 		"cm -n a,b -- PROGRAM":                        "a",
+		"cm -n b,a -- PROGRAM":                        "b",
+		"cm -n b -n a,b -- PROGRAM":                   "b",
 		"cm -n a,b -- PROGRAM edited":                 "a",
 		"cm -A -- PROGRAM edited":                     "default",
 		"cm -A -n ops -- PROGRAM":                     "ops",

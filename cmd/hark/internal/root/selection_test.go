@@ -98,6 +98,14 @@ func TestSelection_isTheScopeOfAStateFile(t *testing.T) {
 	}
 }
 
+func TestRun_sharesItsLeaseInAnyOrderOfNamespaces(t *testing.T) {
+	c := threeNamespaces(t)
+	hark := c.run("cm", "-n", "b,a", "--leader-elect", "--leader-elect-resource-name", "job",
+		"--", program(t, "echo"))
+	hark.says("a/job")
+	hark.interrupt()
+}
+
 func TestManifest_hasARoleInEachNamespace(t *testing.T) {
 	c := threeNamespaces(t)
 	got := run(t.Context(), nil, "hark", "manifest", "--kubeconfig", c.kubeconfig,
@@ -107,7 +115,7 @@ func TestManifest_hasARoleInEachNamespace(t *testing.T) {
 		"name: hark:a:x\n  namespace: b\nrules:",
 		"name: hark:a:x\n  namespace: c\nrules:",
 		"- secrets/tls:n=c\n",
-		"- --namespace=a,b\n",
+		"- --namespace=b,a\n",
 	} {
 		if !strings.Contains(got.out, want) || strings.Contains(got.out, "ClusterRole") {
 			t.Errorf("want %q and no ClusterRole in\n%s", want, got)

@@ -7,7 +7,6 @@
 package selection
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -28,12 +27,16 @@ type Cluster struct {
 	Client  *kube.Client
 	Targets []Target
 
-	// Namespaces holds the namespaces of the flags or the context, joined by
-	// commas. It is "" for all namespaces.
+	// Namespaces holds the namespaces of the flags or the context, sorted and joined
+	// by commas. It is "" for all namespaces.
 	Namespaces string
 	// DefaultNamespace is the first namespace of --namespace, or that of the
 	// context. It is not affected by --all-namespaces.
 	DefaultNamespace string
+	// LeaseNamespace is like DefaultNamespace, but takes the alphabetically first.
+	// Replicas must share their Lease even if they name the namespaces in different
+	// orders.
+	LeaseNamespace string
 	// Scope limits the namespaces further, to those that match
 	// --namespace-selector or that belong to this replica. A target that names
 	// its own namespaces with :n= ignores both Namespaces and Scope.
@@ -51,16 +54,22 @@ func Connect(ctx context.Context, env *cmdutil.Env, flags *Flags, targets []Targ
 		return nil, err
 	}
 
+	namespaces := slices.Sorted(slices.Values(flags.Connection.Namespaces))
+	if len(namespaces) == 0 {
+		namespaces = []string{defaultNamespace}
+	}
+
 	c := &Cluster{
 		env:              env,
 		flags:            flags,
 		Targets:          targets,
 		Client:           client,
 		DefaultNamespace: defaultNamespace,
+		LeaseNamespace:   namespaces[0],
 	}
 	c.Scope.BySelector = flags.NamespaceSelector() != ""
 	if !flags.allNamespaces && !c.Scope.BySelector {
-		c.Namespaces = cmp.Or(strings.Join(flags.Connection.Namespaces, ","), defaultNamespace)
+		c.Namespaces = strings.Join(namespaces, ",")
 	}
 	return c, nil
 }

@@ -23,7 +23,7 @@ func (b *manifestBuilder) inspectCluster(
 	ctx context.Context, env *cmdutil.Env, cluster *selection.Cluster,
 ) (err error) {
 	// The name may come from the kubeconfig, and goes into commands for a shell.
-	b.namespace = cluster.DefaultNamespace
+	b.namespace = cluster.LeaseNamespace
 	if err := connect.CheckNamespaceName(env, b.namespace); err != nil {
 		return err
 	}

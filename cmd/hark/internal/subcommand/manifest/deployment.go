@@ -152,8 +152,9 @@ func (o *options) podArguments(cmd *cobra.Command, types, program []string) []st
 		}
 	})
 
-	// The pods run in the first namespace of --namespace, and hark watches the
-	// namespace of its pod by default. So the flag is needed only for several.
+	// The pods run in a namespace of --namespace, and hark watches the namespace of
+	// its pod by default. So the flag is needed only for several. Their order stays,
+	// because it decides HARK_DEFAULT_NAMESPACE.
 	if namespaces := o.run.Selection.Connection.Namespaces; len(namespaces) > 1 {
 		args = append(args, "--namespace="+strings.Join(namespaces, ","))
 	}

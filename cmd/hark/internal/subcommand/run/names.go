@@ -21,7 +21,7 @@ import (
 // depends only on the Lease, which identifies the job even when those change.
 func (c *clusterSource) defaultFieldManager() string {
 	if lease := c.flags.Replicas.Options; lease.Name != "" {
-		namespace := cmp.Or(lease.Namespace, c.cluster.DefaultNamespace)
+		namespace := cmp.Or(lease.Namespace, c.cluster.LeaseNamespace)
 		return "hark-" + Slug(lease.Name) + "-" + hashWords([]string{namespace, lease.Name})
 	}
 
