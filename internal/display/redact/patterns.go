@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/gocampus/hark/internal/display/ansi"
 )
 
 // patterns is the set of strings that would reveal a Secret if they were
@@ -146,6 +148,11 @@ func (p *patterns) addWithParts(value string) {
 		return
 	}
 	p.add(value)
+
+	// A binary value may contain what a text loses before it is searched.
+	if stripped := ansi.Strip(value); stripped != value {
+		p.add(stripped)
+	}
 
 	if len(value) > p.splitBudget {
 		return

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/gocampus/hark/internal/display/ansi"
 )
 
 // Text returns text with the values of the secrets, and of their annotations,
@@ -18,6 +20,9 @@ import (
 // of settings such as key=value, and passwords in URLs. They may be escaped for
 // Go, JSON, URLs, HTML or a shell.
 //
+// The result has no color codes. They are removed before the search, because one
+// within a value, as grep prints it, would keep the value from being found.
+//
 // Call Text before truncating a text, because the remainder of a value that was
 // cut may not be recognized.
 func Text(text string, secrets ...map[string]any) string { return TextFunc(secrets...)(text) }
@@ -29,6 +34,7 @@ func Text(text string, secrets ...map[string]any) string { return TextFunc(secre
 func TextFunc(secrets ...map[string]any) func(text string) string {
 	prepared := sync.OnceValue(func() func(string) string { return prepareSearch(secrets) })
 	return func(text string) string {
+		text = ansi.Strip(text)
 		if len(text) < shortestLeak {
 			return text
 		}

@@ -153,3 +153,19 @@ func TestText_hidesTheValuesOfAnnotations(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
+
+func TestText_findsAValueDespiteColorCodes(t *testing.T) {
+	secret := map[string]any{"stringData": map[string]any{"a": "open!sesame", "b": "bin\x1b[mary\x0fkey"}}
+	for text, want := range map[string]string{
+		"grep: open\x1b[01;31m\x1b[K!\x1b[m\x1b[Ksesame":         "grep: REDACTED",
+		"tput: open\x1b[1m!\x1b[m\x0fsesame":                     "tput: REDACTED",
+		"URL: open\x1b[1m%21\x1b[msesame":                        "URL: REDACTED",
+		"\x1b]8;;https://u:open!sesame@host\x1b\\link\x1b]8;;\a": "link",
+		"raw: bin\x1b[mary\x0fkey":                               "raw: REDACTED",
+		`quoted: bin\x1b[mary\x0fkey`:                            "quoted: REDACTED",
+	} {
+		if got := redact.Text(text, secret); got != want {
+			t.Errorf("Text(%q) = %q; want %q", text, got, want)
+		}
+	}
+}

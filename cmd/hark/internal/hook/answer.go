@@ -15,7 +15,6 @@ import (
 	strictjson "sigs.k8s.io/json"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
-	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 
@@ -126,7 +125,7 @@ func parseAnswer(content []byte, hide redactor, lang text.Lang) (answer, error) 
 		reason = lang.Say(text.AnswerNotAnObject)
 	case len(fieldErrs) > 0:
 		if field, ok := errors.AsType[strictjson.FieldError](fieldErrs[0]); ok {
-			field.SetFieldPath(truncate(hide(field.FieldPath())))
+			field.SetFieldPath(truncate(hide.text(field.FieldPath())))
 		}
 		reason = lang.Say(text.AnswerField, "reason", fieldErrs[0].Error())
 	default:
@@ -138,7 +137,7 @@ func parseAnswer(content []byte, hide redactor, lang text.Lang) (answer, error) 
 // looksLikeAnswer reports whether parseAnswer would accept a line of output.
 func looksLikeAnswer(line []byte) bool {
 	// The error is not shown, so the redactor needs no Secrets.
-	_, err := parseAnswer(line, redact.TextFunc(), text.English)
+	_, err := parseAnswer(line, redactorOf(), text.English)
 	return err == nil
 }
 

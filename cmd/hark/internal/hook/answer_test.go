@@ -38,7 +38,7 @@ func FuzzAnswersNeverPanic(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, line []byte) {
-		a, err := parseAnswer(line, strings.Clone, text.English)
+		a, err := parseAnswer(line, redactorOf(), text.English)
 		if err != nil {
 			return
 		}
@@ -109,7 +109,7 @@ func TestClip_keepsWholeCharacters(t *testing.T) {
 
 func TestAnswer_failsWithAReasonIfTheProgramGivesNone(t *testing.T) {
 	for _, content := range []string{`{"error":""}`, `{"park":""}`} {
-		a, err := parseAnswer([]byte(content), strings.Clone, text.English)
+		a, err := parseAnswer([]byte(content), redactorOf(), text.English)
 		if err != nil {
 			t.Fatal(err)
 		}

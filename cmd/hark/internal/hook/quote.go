@@ -7,16 +7,31 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gocampus/hark/internal/display/ansi"
 	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/display/shorten"
 )
 
-// redactor returns a text without the values of Secrets. The error of a run
+// redactor removes the values of Secrets from what a program says. The error of a run
 // quotes the program's answer or its last output, and ends up in the log and
 // the state file. A program may well print the Secret that it was given, so
 // each such text is redacted first, and then shortened.
-type redactor func(text string) string
+type redactor struct {
+	text       func(string) string // also removes color codes; see redact.Text
+	hasSecrets bool
+}
+
+func redactorOf(secrets ...map[string]any) redactor {
+	return redactor{text: redact.TextFunc(secrets...), hasSecrets: len(secrets) > 0}
+}
+
+// stderr redacts lines that are passed on. They keep their colors if there is nothing
+// to search for.
+func (hide redactor) stderr(block []byte) []byte {
+	if !hide.hasSecrets {
+		return block
+	}
+	return []byte(hide.text(string(block)))
+}
 
 // Limits of the output that an error quotes.
 const (
@@ -33,8 +48,7 @@ func (hide redactor) lastOutput(stderr, stdout []string) string {
 		last = stdout
 	}
 
-	// A color code within a value, as grep prints one, would keep it from being found.
-	last = strings.Split(hide(ansi.Strip(strings.Join(last, "\n"))), "\n")
+	last = strings.Split(hide.text(strings.Join(last, "\n")), "\n")
 
 	// Drop the oldest lines first, because truncate could cut into the newest.
 	for len(last) > 1 && len(strings.Join(last, "; ")) > maxQuoted {
@@ -62,7 +76,7 @@ func (r *Request) newRedactor() redactor {
 			}
 		}
 	}
-	return redact.TextFunc(versions...)
+	return redactorOf(versions...)
 }
 
 // decodeSecret returns a related object if it is a Secret, and otherwise nil.
@@ -126,7 +140,7 @@ func (r *Request) secretWithAnnotations(annotations any) map[string]any {
 func (hide redactor) redactAnswer(a *answer) {
 	for _, text := range [...]*string{a.Park, a.Error} {
 		if text != nil {
-			*text = hide(*text)
+			*text = hide.text(*text)
 		}
 	}
 
@@ -138,7 +152,7 @@ func (hide redactor) redactAnswer(a *answer) {
 			continue
 		}
 		if _, err := parsePause("", *text); err != nil {
-			*text = hide(*text)
+			*text = hide.text(*text)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestRedactor_hidesTheSecretsOfOptionalRelations(t *testing.T) {
 	}
 	r := &Request{Optional: map[string]map[string][]json.RawMessage{"owned": {"secrets": {must.Get(Encode(secret))}}}}
 
-	if text := r.newRedactor()("cannot log in with " + password); strings.Contains(text, password) {
+	if text := r.newRedactor().text("cannot log in with " + password); strings.Contains(text, password) {
 		t.Errorf("the password is not hidden in %q", text)
 	}
 }

@@ -45,6 +45,9 @@ func TestRun_quotesTheLastLinesWithoutSecretValues(t *testing.T) {
 		{"", token + " is wrong", "1", "exit code 1: REDACTED is wrong"},
 		{"hunter22 is old", "", "100", "exit code 100: REDACTED is old"},
 		{`{"park":"` + token + `!"}`, "", "0", "REDACTED!"},
+		{`{"park":"bad: hun\u001b[01;31mt\u001b[mer22"}`, "", "0", "bad: REDACTED"},
+		{`{"error":"bad: hun\u001b[01;31mt\u001b[mer22"}`, "", "0", "bad: REDACTED"},
+		{"", "bad: hun\x1b[01;31mt\x1b[mer22", "1", "exit code 1: bad: REDACTED"},
 		{
 			`{"error":"x","retryAfter":"` + token + `"}`, "", "0",
 			`x; retryAfter is "REDACTED"; want a positive time in ms, s, m or h, such as 30s`,
@@ -71,8 +74,21 @@ func TestRun_quotesTheLastLinesWithoutSecretValues(t *testing.T) {
 		}
 
 		stream.Close()
-		if strings.Contains(output.stderr(), "swordfish") {
+		if strings.Contains(output.stderr(), "swordfish") || strings.Contains(output.stderr(), "er22") {
 			t.Errorf("stderr has the value: %.80s", output.stderr())
 		}
+	}
+}
+
+func TestRun_passesOnColorsButQuotesNone(t *testing.T) {
+	const colored = "\x1b[31mno such team\x1b[m"
+	output := &collected{}
+	once := &Once{Command: command("prints", `{"park":"\u001b[31mno\u001b[m"}`, colored, "0"), Output: output}
+
+	if _, err := once.Run(t.Context(), question("web")); err == nil || err.Error() != "no" {
+		t.Errorf("the error is %q; want no", err)
+	}
+	if !strings.Contains(output.stderr(), colored) {
+		t.Errorf("stderr is %q; want %q", output.stderr(), colored)
 	}
 }

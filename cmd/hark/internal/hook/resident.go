@@ -15,7 +15,6 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/gocampus/hark/cmd/hark/internal/process"
-	"github.com/gocampus/hark/internal/display/redact"
 	"github.com/gocampus/hark/internal/support/chans"
 )
 
@@ -59,7 +58,7 @@ type residentProgram struct {
 	openID string
 
 	latest *Request // the last request that was sent, or nil before the first
-	hide   redactor // hides the Secrets of latest; never nil
+	hide   redactor // hides the Secrets of latest
 }
 
 // startResident starts a program. Its output and result pipes are closed when
@@ -67,7 +66,7 @@ type residentProgram struct {
 func startResident(command Command, env []string, output Output) (*residentProgram, error) {
 	r := &residentProgram{
 		output:  output,
-		hide:    redact.TextFunc(),
+		hide:    redactorOf(),
 		answers: make(chan []byte, 1),
 		ended:   make(chan struct{}),
 	}
@@ -165,7 +164,7 @@ func (r *residentProgram) passStdout(block []byte) {
 // request's Secrets.
 func (r *residentProgram) passStderr(block []byte) {
 	request, hide := r.currentRequest()
-	r.output.Pass(request, Stderr, []byte(hide(string(block))))
+	r.output.Pass(request, Stderr, hide.stderr(block))
 }
 
 // warnOfAnswerOnStdout warns once if a program that has never answered prints
