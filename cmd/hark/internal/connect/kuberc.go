@@ -10,11 +10,15 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/runes"
 	"golang.org/x/text/transform"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/client-go/plugin/pkg/client/auth/exec"
 	"k8s.io/client-go/rest"
@@ -22,7 +26,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/util/homedir"
 	kuberc "k8s.io/kubectl/pkg/config"
-	"k8s.io/kubectl/pkg/config/scheme"
+	"k8s.io/kubectl/pkg/config/v1alpha1"
+	"k8s.io/kubectl/pkg/config/v1beta1"
 
 	"github.com/gocampus/hark/cmd/hark/internal/cmdutil"
 	"github.com/gocampus/hark/cmd/hark/internal/text"
@@ -32,6 +37,17 @@ import (
 // plugins, because a kubeconfig from elsewhere may name any program as one. kubectl's
 // types decode the file, and client-go enforces the policy. kubectl's own loader is
 // not used, because it depends on cli-runtime and so on Kustomize.
+
+// kubercScheme returns the versions of a kuberc that kubectl 1.38 reads. Its own types
+// would raise the version of client-go, so those of v1beta1 stand in for v1, which only
+// lacks one deprecated field.
+var kubercScheme = sync.OnceValue(func() *runtime.Scheme {
+	scheme := runtime.NewScheme()
+	utilruntime.Must(errors.Join(
+		kuberc.AddToScheme(scheme), v1alpha1.AddToScheme(scheme), v1beta1.AddToScheme(scheme)))
+	scheme.AddKnownTypes(schema.GroupVersion{Group: v1beta1.GroupName, Version: "v1"}, &v1beta1.Preference{})
+	return scheme
+})
 
 // applyPluginPolicy gives the credential plugin of config, if it has one, the policy
 // of the user's kuberc. Unlike kubectl, it fails if it cannot read the policy,
@@ -108,9 +124,13 @@ func readPluginPolicy(path string) (api.PluginPolicy, error) {
 // it can decode, because one file may serve several versions of kubectl. If there is
 // none, it returns the first one with a readable policy. It returns nil for an empty
 // file. A strict decoding error comes together with the result.
+//
+// It fails if the result would allow every plugin although a document of an unknown
+// version before it does not, because the user's kubectl may know that version.
 func decodePreference(in io.Reader) (*kuberc.Preference, error) {
 	var fallback *kuberc.Preference
 	var fallbackErr error
+	var unknownRestriction error
 	documents := yaml.NewYAMLReader(bufio.NewReader(in))
 	for {
 		document, err := documents.Read()
@@ -131,7 +151,15 @@ func decodePreference(in io.Reader) (*kuberc.Preference, error) {
 
 		object, err := decodePolicyFields(fields)
 		preference, _ := object.(*kuberc.Preference)
+		policy, _ := fields["credentialPluginPolicy"].(string)
+		isRestrictive := policy != "" && policy != string(api.PluginPolicyAllowAll)
+		if isRestrictive && runtime.IsNotRegisteredError(err) {
+			unknownRestriction = err
+		}
+
 		switch {
+		case unknownRestriction != nil && preference != nil && !isRestrictive:
+			return nil, unknownRestriction
 		case preference != nil && canKubectlDecode(document):
 			return preference, err
 		case preference == nil && !runtime.IsNotRegisteredError(err):
@@ -145,7 +173,7 @@ func decodePreference(in io.Reader) (*kuberc.Preference, error) {
 // canKubectlDecode reports whether a whole document is valid, apart from unknown
 // fields. kubectl skips any other document, such as one with a malformed alias.
 func canKubectlDecode(document []byte) bool {
-	_, _, err := scheme.LenientCodecs.UniversalDecoder().Decode(document, nil, nil)
+	_, _, err := serializer.NewCodecFactory(kubercScheme()).UniversalDecoder().Decode(document, nil, nil)
 	return err == nil
 }
 
@@ -160,6 +188,7 @@ func decodePolicyFields(fields map[string]any) (runtime.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	object, _, err := scheme.StrictCodecs.UniversalDecoder().Decode(content, nil, nil)
+	codecs := serializer.NewCodecFactory(kubercScheme(), serializer.EnableStrict)
+	object, _, err := codecs.UniversalDecoder().Decode(content, nil, nil)
 	return object, err
 }

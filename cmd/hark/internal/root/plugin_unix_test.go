@@ -142,24 +142,31 @@ func TestKuberc_decidesWhetherAPluginRuns(t *testing.T) {
 		refused  = "allow it in "
 		unusable = "set KUBERC=off"
 	)
+	as := func(version, document string) string { return strings.Replace(document, "v1beta1", version, 1) }
 	for name, tc := range map[string]struct {
 		kuberc string
 		env    environment
 		runs   bool
 		says   string
 	}{
-		"no policy":          {kuberc: header, runs: true},
-		"only a comment":     {kuberc: "# nothing\n", runs: true},
-		"deny all":           {kuberc: denyAll, says: refused},
-		"saved on Windows":   {kuberc: "\ufeff" + strings.ReplaceAll(denyAll, "\n", "\r\n"), says: refused},
-		"allowed":            {kuberc: allow + "- command: touch\n", runs: true},
-		"another allowed":    {kuberc: allow + "- name: cat\n", says: refused},
-		"a newer one first":  {kuberc: strings.Replace(header, "v1beta1", "v9", 1) + "---\n" + denyAll, says: refused},
-		"an unknown field":   {kuberc: denyAll + "other: 1\n", says: "ignored a part of"},
-		"a bad alias":        {kuberc: header + "aliases: 1\n", runs: true},
-		"a bad alias first":  {kuberc: header + "aliases: 1\n---\n" + denyAll, says: refused},
-		"a bad denial first": {kuberc: denyAll + "defaults: 1\n---\n" + header, runs: true},
-		"a new field first":  {kuberc: denyAll + "aliases: [{other: 1}]\n---\n" + header, says: refused},
+		"no policy":            {kuberc: header, runs: true},
+		"only a comment":       {kuberc: "# nothing\n", runs: true},
+		"deny all":             {kuberc: denyAll, says: refused},
+		"saved on Windows":     {kuberc: "\ufeff" + strings.ReplaceAll(denyAll, "\n", "\r\n"), says: refused},
+		"allowed":              {kuberc: allow + "- command: touch\n", runs: true},
+		"another allowed":      {kuberc: allow + "- name: cat\n", says: refused},
+		"a newer one first":    {kuberc: as("v9", header) + "---\n" + denyAll, says: refused},
+		"a newer denial first": {kuberc: as("v9", denyAll) + "---\n" + header, says: unusable},
+		"a newer list first":   {kuberc: as("v9", allow) + "---\n" + allow + "- command: touch\n", runs: true},
+		"v1":                   {kuberc: as("v1", header), runs: true},
+		"v1 allows it":         {kuberc: as("v1", allow) + "- command: touch\n", runs: true},
+		"v1 allows another":    {kuberc: as("v1", allow) + "- command: cat\n", says: refused},
+		"a denial of v1 first": {kuberc: as("v1", denyAll) + "---\n" + header, says: refused},
+		"an unknown field":     {kuberc: denyAll + "other: 1\n", says: "ignored a part of"},
+		"a bad alias":          {kuberc: header + "aliases: 1\n", runs: true},
+		"a bad alias first":    {kuberc: header + "aliases: 1\n---\n" + denyAll, says: refused},
+		"a bad denial first":   {kuberc: denyAll + "defaults: 1\n---\n" + header, runs: true},
+		"a new field first":    {kuberc: denyAll + "aliases: [{other: 1}]\n---\n" + header, says: refused},
 		"only carriage returns": {
 			kuberc: strings.ReplaceAll(header+"aliases: 1\n---\n"+denyAll, "\n", "\r"), says: refused,
 		},
