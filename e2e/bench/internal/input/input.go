@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -113,6 +115,12 @@ func readFile(file string) (objects []client.Object, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
+	}
+
+	// Windows PowerShell saves the output of kubectl as UTF-16 with a byte order mark.
+	text, _, err = transform.Bytes(unicode.BOMOverride(unicode.UTF8.NewDecoder()), text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 
 	// The decoder's error is dropped, because it would repeat the whole file.
