@@ -12,21 +12,31 @@ type metric struct {
 	*prometheus.Desc
 	name      string               // a Desc does not reveal it
 	valueType prometheus.ValueType // unused for a histogram
+
+	// prefixed stands in for the Desc of a standard metric where its name is taken.
+	prefixed *prometheus.Desc
+}
+
+func newMetric(valueType prometheus.ValueType, name, help string, labels []string) metric {
+	return metric{
+		Desc:      prometheus.NewDesc(name, help, labels, nil),
+		name:      name,
+		valueType: valueType,
+		prefixed:  prometheus.NewDesc(prefix+name, help, labels, nil),
+	}
 }
 
 func newCounter(name, help string, labels ...string) metric {
-	desc := prometheus.NewDesc(name, help, labels, nil)
-	return metric{Desc: desc, name: name, valueType: prometheus.CounterValue}
+	return newMetric(prometheus.CounterValue, name, help, labels)
 }
 
 func newGauge(name, help string, labels ...string) metric {
-	desc := prometheus.NewDesc(name, help, labels, nil)
-	return metric{Desc: desc, name: name, valueType: prometheus.GaugeValue}
+	return newMetric(prometheus.GaugeValue, name, help, labels)
 }
 
 // describeHistogram returns a metric whose series come from newHistogram.
 func describeHistogram(name, help string, labels ...string) metric {
-	return metric{Desc: prometheus.NewDesc(name, help, labels, nil), name: name}
+	return newMetric(prometheus.UntypedValue, name, help, labels)
 }
 
 // controller-runtime's metrics of a controller.
@@ -53,21 +63,25 @@ var (
 // "controller" both hold the name of the controller.
 var (
 	depth = newGauge("workqueue_depth",
-		"Current depth of workqueue by priority", "name", "controller", "priority")
+		"Current depth of workqueue by workqueue and priority", "name", "controller", "priority")
 	adds = newCounter("workqueue_adds_total",
 		"Total number of adds handled by workqueue", "name", "controller")
 	retries = newCounter("workqueue_retries_total",
-		"Total number of retries handled by workqueue", "name", "controller")
+		"Total number of items added to the workqueue with a non-zero delay "+
+			"(rate-limited requeues, explicit RequeueAfter or AddAfter calls)",
+		"name", "controller")
 	queueDuration = describeHistogram("workqueue_queue_duration_seconds",
 		"How long in seconds an item stays in workqueue before being requested",
 		"name", "controller")
 	workDuration = describeHistogram("workqueue_work_duration_seconds",
-		"How long in seconds processing an item from workqueue takes", "name", "controller")
+		"How long in seconds processing an item from workqueue takes.", "name", "controller")
 	unfinishedWork = newGauge("workqueue_unfinished_work_seconds",
-		"How many seconds of work is in progress and not yet in work_duration",
+		"How many seconds of work has been done that is in progress and hasn't been observed by "+
+			"work_duration. Large values indicate stuck threads. One can deduce the number of "+
+			"stuck threads by observing the rate at which this increases.",
 		"name", "controller")
 	longestRunning = newGauge("workqueue_longest_running_processor_seconds",
-		"How many seconds the longest running processor has been running",
+		"How many seconds has the longest running processor for workqueue been running.",
 		"name", "controller")
 )
 
@@ -124,7 +138,10 @@ var (
 
 // standardMetrics have the names of controller-runtime and client-go, and
 // ownMetrics are the others. A new metric must be added to one of these lists,
-// because subset.Collect drops all other series.
+// because all other series are dropped.
+//
+// The help texts and labels of standardMetrics must equal controller-runtime's to the
+// letter, or a registry cannot hold the series of both under one name.
 var (
 	standardMetrics = []metric{
 		reconciles, errorCount, terminalErrors, panics, timeouts, reconcileTime,

@@ -7,9 +7,9 @@
 // # Metrics shared with controller-runtime
 //
 // The following metrics have the same names, labels, types and buckets as in
-// controller-runtime, so existing dashboards and alerts keep working. If the
-// registry already has metrics with these names, Hark adds the prefix "hark_" to
-// its own.
+// controller-runtime, so existing dashboards and alerts keep working. That also
+// holds in controller-runtime's own registry, where the series of both stand side by
+// side.
 //
 //	controller_runtime_reconcile_total{controller,result}
 //	    result: success, error, requeue_after, requeue
@@ -31,6 +31,11 @@
 //	workqueue_longest_running_processor_seconds{name,controller}
 //	leader_election_master_status{name}
 //	rest_client_requests_total{code,method,host}
+//
+// If the registry has series for another controller or Lease of the same name, those
+// of Hark get the prefix "hark_". So does a metric whose name the registry has with
+// other labels or another help text. In both cases, slog's default logger gets a
+// warning.
 //
 // With classic histograms, the largest bucket for the reconcile time is 60 s.
 // The queue's buckets are powers of ten up to 1,000 s, so quantiles are

@@ -45,8 +45,8 @@ func newHistogram(of metric, buckets []float64, labels prometheus.Labels) histog
 }
 
 // Desc implements prometheus.Metric. It returns the description that the
-// Collector has registered, because subset.Collect selects the series by
-// comparing these pointers. The embedded Histogram has a description of its
+// Collector has registered, because the series are selected by comparing
+// these pointers. The embedded Histogram has a description of its
 // own, which would not match.
 func (h histogram) Desc() *prometheus.Desc { return h.of.Desc }
 

@@ -34,6 +34,10 @@ type Options struct {
 type Collector struct {
 	observer
 
+	// A registry cannot tell that it has a standardCollector already.
+	standardOnce sync.Once
+	standardErr  error
+
 	// mu guards the fields below.
 	mu          sync.Mutex
 	controllers []*controller // their names are unique
@@ -49,17 +53,17 @@ type observer = opaque.Handle[telemetry.Observer]
 // New returns a collector without controllers, and registers its metrics. Add
 // it to hark.ManagerOptions.Observers.
 //
-// If the registry has controller-runtime's metrics already, as that of a
-// manager does, the collector's metrics with these names get the prefix
-// "hark_". If it has a Collector already, New returns that one. The error is
-// that of the registry.
+// The registry may be that of controller-runtime, whose metrics then also get the
+// series of Hark's controllers. The package comment says what happens if both have
+// a controller of the same name. If the registry has a Collector already, New
+// returns that one. The error is that of the registry.
 func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	c := &Collector{}
 	c.observer = telemetry.Public(telemetry.ObserverFunc(c.attach))
 
-	err := registry.Register(subset{of: c, metrics: ownMetrics})
-	if existing := existingCollector(err); existing != nil {
-		c = existing
+	err := registry.Register(ownCollector{of: c})
+	if existing, ok := existingCollector(err).(ownCollector); ok {
+		c = existing.of
 	} else if err != nil {
 		return nil, fmt.Errorf("metrics: %w", err)
 	}
@@ -67,34 +71,18 @@ func New(registry prometheus.Registerer, o Options) (*Collector, error) {
 	if o.OmitStandard {
 		return c, nil
 	}
-	if err := registerStandard(registry, subset{of: c, metrics: standardMetrics}); err != nil {
-		return nil, err
+	c.standardOnce.Do(func() { c.standardErr = registerStandard(registry, c) })
+	if c.standardErr != nil {
+		return nil, fmt.Errorf("metrics: %w", c.standardErr)
 	}
 	return c, nil
 }
 
-// existingCollector returns the Collector that is already registered, if that
+// existingCollector returns the collector that is already registered, if that
 // is the reason for err, and otherwise nil.
-func existingCollector(err error) *Collector {
-	// Each step yields a zero value if it fails, which leads to nil.
+func existingCollector(err error) prometheus.Collector {
 	taken, _ := errors.AsType[prometheus.AlreadyRegisteredError](err)
-	existing, _ := taken.ExistingCollector.(subset)
-	return existing.of
-}
-
-// registerStandard registers metrics that have the names of controller-runtime,
-// with a prefix if these are taken. It succeeds without a change if an earlier
-// call of New has registered them.
-func registerStandard(registry prometheus.Registerer, metrics prometheus.Collector) error {
-	var err error
-	prefixed := prometheus.WrapRegistererWithPrefix("hark_", registry)
-	for _, r := range []prometheus.Registerer{registry, prefixed} {
-		err = r.Register(metrics)
-		if err == nil || existingCollector(err) != nil {
-			return nil
-		}
-	}
-	return fmt.Errorf("metrics: %w", err)
+	return taken.ExistingCollector
 }
 
 // attach adds a controller, and returns the hooks that feed its metrics. If
@@ -182,26 +170,22 @@ func (c *Collector) remove(stopped *controller) {
 // sanitizeLabel replaces invalid UTF-8, which Prometheus rejects in a label.
 func sanitizeLabel(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 
-// subset is a prometheus.Collector for some of the metrics of a Collector. The
-// standard metrics are registered apart from the others, because they may be
-// omitted or need a prefix.
-type subset struct {
-	of      *Collector
-	metrics []metric
-}
+// ownCollector is the prometheus.Collector for ownMetrics.
+type ownCollector struct{ of *Collector }
 
 // Describe implements prometheus.Collector.
-func (s subset) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, m := range s.metrics {
+func (ownCollector) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, m := range ownMetrics {
 		descriptions <- m.Desc
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (s subset) Collect(out chan<- prometheus.Metric) {
-	s.of.collect(func(sample prometheus.Metric) {
-		if slices.ContainsFunc(s.metrics, func(m metric) bool { return m.Desc == sample.Desc() }) {
-			out <- sample
+func (o ownCollector) Collect(out chan<- prometheus.Metric) {
+	all := func(*telemetry.Status) bool { return true }
+	o.of.collect(all, func(series prometheus.Metric) {
+		if slices.ContainsFunc(ownMetrics, func(m metric) bool { return m.Desc == series.Desc() }) {
+			out <- series
 		}
 	})
 }
@@ -217,8 +201,9 @@ func (out sink) send(m metric, value float64, labels ...string) {
 // unixSeconds returns t as a Prometheus timestamp.
 func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
-// collect passes the current value of each metric to out.
-func (c *Collector) collect(out sink) {
+// collect passes the current value of each metric to out. Of the series of
+// controllers, it passes only those for which isWanted returns true.
+func (c *Collector) collect(isWanted func(*telemetry.Status) bool, out sink) {
 	c.mu.Lock()
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
@@ -229,7 +214,7 @@ func (c *Collector) collect(out sink) {
 	leases := map[string]membership.LeaseStatus{}
 	for _, ctrl := range controllers {
 		status := ctrl.status()
-		if !status.InformersOnly {
+		if !status.InformersOnly && isWanted(&status) {
 			ctrl.collect(out, &status)
 		}
 

@@ -1,6 +1,7 @@
 package metrics_test
 
 import (
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,19 +11,21 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/logtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/observe"
 	"github.com/gocampus/hark/observe/metrics"
 )
 
-// newRegistryOfAManager returns a registry with some metrics of controller-runtime.
-func newRegistryOfAManager() *prometheus.Registry {
+// newRegistryOfAManager returns a registry with some metrics of controller-runtime, and a
+// controller of that library.
+func newRegistryOfAManager(controller string) *prometheus.Registry {
 	registry := prometheus.NewPedanticRegistry()
 	depth := prometheus.NewGaugeVec(
-		prometheus.GaugeOpts{Name: "workqueue_depth", Help: "Depth"},
+		prometheus.GaugeOpts{Name: "workqueue_depth", Help: "Current depth of workqueue by workqueue and priority"},
 		[]string{"name", "controller", "priority"},
 	)
-	depth.WithLabelValues("stock", "stock", "0").Set(7)
+	depth.WithLabelValues(controller, controller, "0").Set(7)
 	requests := prometheus.NewCounterVec(
 		prometheus.CounterOpts{Name: "rest_client_requests_total", Help: "Requests"},
 		[]string{"code", "method", "host"},
@@ -40,30 +43,65 @@ func observeController(t *testing.T, registry *prometheus.Registry, o metrics.Op
 	newController(hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{collector}}), "x")
 }
 
-func TestNew_prefixesTheStandardNamesIfOneIsTaken(t *testing.T) {
-	registry := newRegistryOfAManager()
+// captureLog collects what slog's default logger gets until the test ends.
+func captureLog(t *testing.T) *logtest.Buffer {
+	logged, usual := &logtest.Buffer{}, log.Writer()
+	log.SetOutput(logged)
+	t.Cleanup(func() { log.SetOutput(usual) })
+	return logged
+}
+
+func TestNew_addsItsSeriesToTheMetricsOfControllerRuntime(t *testing.T) {
+	logged := captureLog(t)
+	registry := newRegistryOfAManager("stock")
 	observeController(t, registry, metrics.Options{})
 
-	expect(t, registry, "workqueue_depth", `workqueue_depth{controller="stock",name="stock",priority="0"} 7`)
+	expect(t, registry, "workqueue_depth",
+		`workqueue_depth{controller="stock",name="stock",priority="0"} 7`,
+		`workqueue_depth{controller="x",name="x",priority="-100"} 0`,
+		`workqueue_depth{controller="x",name="x",priority="0"} 0`)
+	expect(t, registry, "controller_runtime_active_workers", `controller_runtime_active_workers{controller="x"} 0`)
+	expect(t, registry, "hark_workqueue_depth")
+	rig.WantEqual(t, logged.String(), "")
+}
+
+func TestNew_prefixesOnlyAControllerWhoseNameIsTaken(t *testing.T) {
+	logged := captureLog(t)
+	registry := newRegistryOfAManager("x")
+	observeController(t, registry, metrics.Options{})
+	observeController(t, registry, metrics.Options{})
+
 	expect(t, registry, "hark_workqueue_depth",
 		`hark_workqueue_depth{controller="x",name="x",priority="-100"} 0`,
 		`hark_workqueue_depth{controller="x",name="x",priority="0"} 0`)
-	expect(t, registry, "controller_runtime_active_workers")
 	expect(t, registry, "hark_controller_runtime_active_workers",
 		`hark_controller_runtime_active_workers{controller="x"} 0`)
-	expect(t, registry, "hark_parked_keys", `hark_parked_keys{controller="x"} 0`)
+	expect(t, registry, "controller_runtime_active_workers", `controller_runtime_active_workers{controller="x-2"} 0`)
+	if text := logged.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "name=x ") {
+		t.Errorf("want one warning about x:\n%s", text)
+	}
+}
+
+func TestNew_prefixesOnlyAMetricThatHasOtherLabelsInTheRegistry(t *testing.T) {
+	logged := captureLog(t)
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(prometheus.NewCounter(prometheus.CounterOpts{Name: "workqueue_adds_total", Help: "Adds"}))
+	observeController(t, registry, metrics.Options{})
+
+	expect(t, registry, "hark_workqueue_adds_total", `hark_workqueue_adds_total{controller="x",name="x"} 0`)
+	expect(t, registry, "workqueue_retries_total", `workqueue_retries_total{controller="x",name="x"} 0`)
+	if text := logged.String(); !strings.Contains(text, "metric=workqueue_adds_total") {
+		t.Errorf("want a warning about the metric:\n%s", text)
+	}
 }
 
 func TestNew_returnsTheCollectorThatTheRegistryHas(t *testing.T) {
-	for unused, registry := range map[string]*prometheus.Registry{
-		"hark_controller_runtime_active_workers": prometheus.NewPedanticRegistry(),
-		"controller_runtime_active_workers":      newRegistryOfAManager(),
-	} {
+	for _, registry := range []*prometheus.Registry{prometheus.NewPedanticRegistry(), newRegistryOfAManager("stock")} {
 		observeController(t, registry, metrics.Options{})
 		observeController(t, registry, metrics.Options{})
 		expect(t, registry, "hark_parked_keys",
 			`hark_parked_keys{controller="x"} 0`, `hark_parked_keys{controller="x-2"} 0`)
-		expect(t, registry, unused)
+		expect(t, registry, "hark_controller_runtime_active_workers")
 	}
 }
 
@@ -78,7 +116,8 @@ func TestOmitStandard_exportsOnlyTheOwnMetrics(t *testing.T) {
 }
 
 func TestCountRequests_prefixesItsNameIfItIsTaken(t *testing.T) {
-	registry := newRegistryOfAManager()
+	logged := captureLog(t)
+	registry := newRegistryOfAManager("stock")
 	config, err := metrics.CountRequests(&rest.Config{}, registry)
 	rig.Must(t, err)
 
@@ -88,6 +127,9 @@ func TestCountRequests_prefixesItsNameIfItIsTaken(t *testing.T) {
 	defer response.Body.Close()
 	expect(t, registry, "hark_rest_client_requests_total",
 		`hark_rest_client_requests_total{code="404",host="server",method="GET"} 1`)
+	if text := logged.String(); !strings.Contains(text, "rest_client_requests_total") {
+		t.Errorf("want a warning about the metric:\n%s", text)
+	}
 
 	if _, err := metrics.CountRequests(&rest.Config{}, registry); err == nil {
 		t.Error("CountRequests returns no error though both names are taken")

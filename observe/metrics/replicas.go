@@ -13,7 +13,10 @@ import (
 // has the name that controller-runtime uses.
 var (
 	leaderStatus = newGauge("leader_election_master_status",
-		"Whether this process works with the Lease", "name")
+		"Gauge of if the reporting system is master of the relevant lease, 0 indicates backup, "+
+			"1 indicates master. 'name' is the string used to identify the lease. "+
+			"Please make sure to group by name.",
+		"name")
 	leaseHolder = newGauge("hark_lease_holder_info",
 		"The process that the Lease names", "name", "holder")
 	leaseAcquired = newGauge("hark_lease_acquired_timestamp_seconds",

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"fmt"
+	"log/slog"
 	"net/http"
 	"strconv"
 
@@ -10,17 +12,23 @@ import (
 
 // CountRequests returns a copy of a client configuration whose requests are
 // counted as rest_client_requests_total. Use it for kube.New and for clients of
-// client-go. A request without a response has the code "<error>". If the
-// registry has this metric already, as that of a controller-runtime manager
-// does, the name gets the prefix "hark_". CountRequests returns an error if both
-// names are taken.
+// client-go. A request without a response has the code "<error>".
+//
+// controller-runtime's registry needs no such call, because its metric of that
+// name counts Hark's requests too. If the registry has the metric already,
+// CountRequests logs a warning and uses the prefix "hark_". It returns an error if
+// both names are taken.
 func CountRequests(config *rest.Config, registry prometheus.Registerer) (*rest.Config, error) {
 	requests := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "rest_client_requests_total",
 		Help: "Number of HTTP requests, partitioned by status code, method, and host.",
 	}, []string{"code", "method", "host"})
-	if err := registerStandard(registry, requests); err != nil {
-		return nil, err
+	if registry.Register(requests) != nil {
+		if err := prometheus.WrapRegistererWithPrefix(prefix, registry).Register(requests); err != nil {
+			return nil, fmt.Errorf("metrics: %w", err)
+		}
+		slog.Warn("The registry already has rest_client_requests_total, so this count gets the prefix "+prefix,
+			"hint", "with controller-runtime's registry, leave out metrics.CountRequests")
 	}
 
 	counted := rest.CopyConfig(config)
