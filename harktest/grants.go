@@ -5,10 +5,8 @@ import (
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/rbac"
 	"github.com/gocampus/hark/internal/testserver/service"
 )
@@ -37,39 +35,40 @@ type earlyBindings struct {
 func (c *permissionCheck) replayGrants(run *trial, policy *rbac.Policy) (needed []rbac.Permission) {
 	// What others write counts for the whole run. A controller may well be refused until a
 	// step has granted it access, and then try again.
-	var own []history.Change
 	for _, change := range run.history.Changes {
-		switch {
-		case change.New == nil || !strings.HasSuffix(change.Resource, "."+rbacv1.GroupName):
-		case change.Author == service.Controller:
-			own = append(own, change)
-		default:
+		isRBAC := strings.HasSuffix(change.Resource, "."+rbacv1.GroupName)
+		if isRBAC && change.New != nil && change.Author != service.Controller {
 			policy.Add(change.New.Object())
 		}
 	}
 
-	for _, change := range own {
-		if isCheckedForEscalation(change) {
-			needed = append(needed, c.neededToGrant(run, policy, change)...)
+	for _, write := range run.writes {
+		if write.New.Kind().GVK.Group != rbacv1.GroupName {
+			continue
 		}
-		policy.Add(change.New.Object())
+		if write.ChangesContent() {
+			needed = append(needed, c.neededToGrant(run, policy, write)...)
+		}
+		if write.isStored {
+			policy.Add(write.New.Object())
+		}
 	}
 	return needed
 }
 
 // neededToGrant returns bind or escalate if a write of the controller needs it, and
 // records whether a binding has found its role.
-func (c *permissionCheck) neededToGrant(run *trial, policy *rbac.Policy, change history.Change) []rbac.Permission {
+func (c *permissionCheck) neededToGrant(run *trial, policy *rbac.Policy, write recordedWrite) []rbac.Permission {
 	var old runtime.Object
-	if change.Old != nil {
-		old = change.Old.Object()
+	if write.Old != nil {
+		old = write.Old.Object()
 	}
-	p, isNeeded := policy.NeededToGrant(c.user, old, change.New.Object())
+	p, isNeeded := policy.NeededToGrant(c.user, old, write.New.Object())
 
 	if p.Verb == "bind" {
-		binding := grantedBinding{name: change.Key.Name, bind: p}
-		switch role := policy.MissingRoleOf(change.New.Object()); {
-		case role == "" && old == nil:
+		binding := grantedBinding{name: write.New.Meta().GetName(), bind: p}
+		switch role := policy.MissingRoleOf(write.New.Object()); {
+		case role == "" && old == nil && write.isStored:
 			c.early.hasFoundRole[binding] = true
 		case role != "" && run.plan.fault == noFault && !policy.Allows(c.user, p):
 			c.early.missingRole[binding] = role
@@ -78,9 +77,7 @@ func (c *permissionCheck) neededToGrant(run *trial, policy *rbac.Policy, change 
 
 	// The server takes the name for escalate from the URL. That of an apply has one, but
 	// that of a POST does not, so resourceNames cannot allow it.
-	namedCreation := p
-	namedCreation.Verb = "create"
-	if p.Verb == "escalate" && old == nil && !run.permissions[namedCreation] {
+	if p.Verb == "escalate" && write.Verb == "create" {
 		p.Name = ""
 	}
 
@@ -101,22 +98,4 @@ func (c *permissionCheck) forbidEarlyBindings() (roles []string) {
 	}
 	slices.Sort(roles)
 	return slices.Compact(roles)
-}
-
-// isCheckedForEscalation reports whether the server checks a change of a role or a binding
-// for an escalation of privileges. It does not check a change of only the finalizers or
-// the owners.
-func isCheckedForEscalation(change history.Change) bool {
-	if change.Old == nil {
-		return true
-	}
-
-	before, after := change.Old.Copy().(Object), change.New.Copy().(Object)
-	for _, object := range []Object{before, after} {
-		object.SetFinalizers(nil)
-		object.SetOwnerReferences(nil)
-		object.SetManagedFields(nil)
-		object.SetResourceVersion("")
-	}
-	return after.GetDeletionTimestamp() == nil && !equality.Semantic.DeepEqual(before, after)
 }

@@ -8,12 +8,14 @@ import (
 	"net/http"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/gocampus/hark/harktest/internal/rbac"
+	"github.com/gocampus/hark/internal/testserver/object"
 	"github.com/gocampus/hark/internal/testserver/service"
 )
 
@@ -54,8 +56,8 @@ func listRBAC(s *Server) (objects []runtime.Object, err error) {
 
 func (s *Server) appendAll[T Object](objects *[]runtime.Object) error {
 	all, err := List[T](s, "")
-	for _, object := range all {
-		*objects = append(*objects, object)
+	for _, o := range all {
+		*objects = append(*objects, o)
 	}
 	return err
 }
@@ -74,11 +76,37 @@ func (r *trial) recordPermissions(request *http.Request, code int) {
 	}
 }
 
+// A recordedWrite is a write of the controller, whose content may need more permissions
+// than its request.
+type recordedWrite struct {
+	rbac.Write
+	isStored bool
+	// needs is the result of rbac.NeededForContent at the time of the write.
+	needs []rbac.AnyOf
+}
+
+// recordWrite records a creation or an update by the controller, unless the run is over.
+// It ignores any other write, and those of Events and Leases.
+func (r *trial) recordWrite(t service.Target, old, next *object.Version, isStored bool) {
+	isDeletion := next == nil || strings.HasPrefix(t.Verb, "delete")
+	if t.Author != service.Controller || isDeletion || isBookkeeping(t.Kind.StorageName()) {
+		return
+	}
+	write := rbac.Write{Verb: t.Verb, Subresource: t.Subresource, Old: old, New: next}
+	needs := rbac.NeededForContent(r.server.service, write)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.isOver {
+		r.writes = append(r.writes, recordedWrite{Write: write, isStored: isStored, needs: needs})
+	}
+}
+
 // loadedPolicy returns the roles and bindings of Scenario.Setup.
 func (r *trial) loadedPolicy() *rbac.Policy {
 	policy := &rbac.Policy{}
-	for _, object := range r.loadedRBAC {
-		policy.Add(object)
+	for _, o := range r.loadedRBAC {
+		policy.Add(o)
 	}
 	return policy
 }
@@ -138,6 +166,7 @@ func (c *checker) collectForbidden(t *testing.T, run *trial) {
 	policy := run.loadedPolicy()
 	policy.AddDefaults()
 	needed := slices.AppendSeq(check.replayGrants(run, policy), maps.Keys(run.permissions))
+	needed = append(needed, run.lackingForContent(policy, check.user)...)
 
 	forOwners := run.neededForOwners()
 	if c.scenario.EnforceOwnerReferences {
@@ -160,13 +189,24 @@ func (c *checker) collectForbidden(t *testing.T, run *trial) {
 	}
 }
 
+// lackingForContent returns what a user lacks for the content of the controller's writes.
+func (r *trial) lackingForContent(policy *rbac.Policy, user string) (lacking []rbac.Permission) {
+	isAllowed := func(p rbac.Permission) bool { return policy.Allows(user, p) }
+	for _, write := range r.writes {
+		for _, choices := range write.needs {
+			if !slices.ContainsFunc(choices, isAllowed) {
+				lacking = append(lacking, choices[0])
+			}
+		}
+	}
+	return lacking
+}
+
 // neededForOwners returns what the controller's writes have needed if the cluster enforces
 // permissions for owner references.
 func (r *trial) neededForOwners() (needed []rbac.Permission) {
-	for _, change := range r.history.Changes {
-		if change.Author == service.Controller && change.New != nil {
-			needed = append(needed, rbac.NeededForOwners(r.server.kinds, change.Old, change.New)...)
-		}
+	for _, write := range r.writes {
+		needed = append(needed, rbac.NeededForOwners(r.server.kinds, write.Old, write.New)...)
 	}
 	return needed
 }

@@ -61,10 +61,11 @@ type Scenario struct {
 	//
 	// Check follows the API server's rules. For example, a server-side apply that
 	// creates an object needs both patch and create. A controller that writes roles or
-	// bindings must hold what it grants, or have escalate or bind. A streaming list
-	// needs list besides watch, because informers fall back to a list on servers that
-	// cannot stream. The default roles of Kubernetes, such as view and
-	// system:auth-delegator, need not be loaded. There are two limits:
+	// bindings must hold what it grants, or have escalate or bind, even in a dry run. Some
+	// other writes need a second permission too, such as approve on the signer of a
+	// certificate request. A streaming list needs list besides watch, because informers
+	// fall back to a list on servers that cannot stream. The default roles of Kubernetes,
+	// such as view and system:auth-delegator, need not be loaded. There are two limits:
 	//
 	//   - Other operators extend view, edit and admin. So unless you load these roles,
 	//     they allow everything in the API groups that Kubernetes itself does not serve.

@@ -121,6 +121,7 @@ type trialResults struct {
 
 	loadedRBAC  []runtime.Object         // the roles and bindings of Scenario.Setup
 	permissions map[rbac.Permission]bool // what the controller's requests needed
+	writes      []recordedWrite          // the controller's creations and updates
 
 	hasFault    bool          // the fault of the plan was injected
 	faultAt     time.Duration // when that first happened

@@ -58,6 +58,7 @@ func (r *trial) startServer() (err error) {
 	r.server, err = newServer(options, service.Options{
 		BeforeStore:  r.admit,
 		OnChange:     r.recordChange,
+		OnUnstored:   r.recordUnstored,
 		BeforeDelete: r.choosePropagation,
 	})
 	return err
@@ -129,6 +130,8 @@ func clusterIPOf(svc *corev1.Service) string {
 // object is an Event or a Lease. old is nil for a creation, and next for a
 // removal. It is the hook service.Options.OnChange.
 func (r *trial) recordChange(t service.Target, old, next *object.Version) {
+	r.recordWrite(t, old, next, true /* isStored */)
+
 	resource := t.Kind.StorageName()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -156,6 +159,11 @@ func (r *trial) recordChange(t service.Target, old, next *object.Version) {
 		Old:         old,
 		New:         next,
 	})
+}
+
+// recordUnstored is the hook service.Options.OnUnstored.
+func (r *trial) recordUnstored(t service.Target, old, next *object.Version) {
+	r.recordWrite(t, old, next, false /* isStored */)
 }
 
 // isBookkeeping reports whether a resource holds Events or Leases. These depend

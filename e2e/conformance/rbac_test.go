@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -84,19 +85,24 @@ type permissionCase struct {
 	boundTo string
 	// exists is an object that the administrator has created.
 	exists string
-	// writes has objects, each after the verb "create" or "apply".
+	// writes has objects, each after the verb "create", "try" for a dry run of that, "apply",
+	// or the name of a subresource to patch.
 	writes []string
 	// goesOn says that the operator sends the other writes after one has failed.
 	goesOn bool
 	// forbidden is the start of the alarm, or "" if the operator gets its work done.
 	forbidden string
+	// since is the first minor version of Kubernetes for the case, or 0.
+	since uint
 }
 
 const (
 	rbacVersion = "apiVersion: rbac.authorization.k8s.io/v1, "
 	getPods     = `{apiGroups: [""], resources: [pods], verbs: [get]}`
-	writeRules  = `{apiGroups: [rbac.authorization.k8s.io, ""], verbs: [create, patch], ` +
-		`resources: [roles, clusterroles, rolebindings, configmaps]}`
+	writeRules  = `{apiGroups: ["*"], verbs: [create, patch], resources: [roles, clusterroles, rolebindings, ` +
+		`configmaps, certificatesigningrequests/approval, certificatesigningrequests/status, clustertrustbundles, ` +
+		`resourceclaims/status, validatingadmissionpolicies, validatingadmissionpolicybindings, ` +
+		`mutatingadmissionpolicies, mutatingadmissionpolicybindings]}`
 )
 
 func role(rules string) string {
@@ -158,6 +164,12 @@ func grantCases() map[string]permissionCase {
 			holds: getPods, forbidden: "escalate clusterroles",
 		},
 
+		"a dry run":                 {writes: []string{"try " + team}, forbidden: "escalate roles"},
+		"a dry run of what is held": {writes: []string{"try " + team}, holds: getPods},
+		"a dry run of a binding":    {writes: []string{"try " + bindTeam}, exists: team, forbidden: "bind roles"},
+		"a role from a dry run":     {writes: []string{"try " + team, "create " + bindTeam}, holds: getPods, forbidden: "bind roles"},
+		"a role that exists":        {writes: create(team), exists: team, forbidden: "escalate roles"},
+
 		"escalate in a create":         {writes: create(team), holds: mayGrant("escalate", "")},
 		"escalate by name in a create": {writes: create(team), holds: mayGrant("escalate", "team"), forbidden: "escalate roles"},
 		"escalate by name in an apply": {writes: []string{"apply " + team}, holds: mayGrant("escalate", "team")},
@@ -183,6 +195,7 @@ func ownerCases() map[string]permissionCase {
 		"adoption with delete":         {writes: adopt, exists: child(""), holds: mayDelete},
 		"a change beside the owner":    {writes: []string{"apply " + child("labels: {a: b}")}, exists: child(blocking)},
 		"blocking":                     {writes: []string{"create " + child(blocking)}, forbidden: "update namespaces/finalizers"},
+		"blocking in a dry run":        {writes: []string{"try " + child(blocking)}, forbidden: "update namespaces/finalizers"},
 		"blocking with the permission": {writes: []string{"create " + child(blocking)}, holds: mayFinalize},
 	}
 }
@@ -191,11 +204,14 @@ func ownerCases() map[string]permissionCase {
 func TestCheck_forbidsWhatTheRealServerForbids(t *testing.T) {
 	admin := configOf(t, realServer(t, "--enable-admission-plugins=OwnerReferencesPermissionEnforcement"))
 	aggregateDefaultRoles(t, admin)
+	server := version.MustParse(must.Get(kubernetes.NewForConfigOrDie(admin).ServerVersion()).GitVersion)
 
 	compare := func(t *testing.T, cases map[string]permissionCase) {
 		for name, c := range cases {
 			t.Run(name, func(t *testing.T) {
-				if err := c.onRealServer(t, admin); (err != nil) != (c.forbidden != "") {
+				if server.Minor() < c.since {
+					t.Logf("only Check is tested, because the server has Kubernetes %s", server)
+				} else if err := c.onRealServer(t, admin); (err != nil) != (c.forbidden != "") {
 					t.Errorf("the real server answers %v, but the case expects the alarm %q", err, c.forbidden)
 				}
 
@@ -208,6 +224,9 @@ func TestCheck_forbidsWhatTheRealServerForbids(t *testing.T) {
 		}
 	}
 	t.Run("grants", func(t *testing.T) { compare(t, grantCases()) })
+	t.Run("signers", func(t *testing.T) { compare(t, signerCases()) })
+	t.Run("claims", func(t *testing.T) { compare(t, claimCases()) })
+	t.Run("policies", func(t *testing.T) { compare(t, policyCases()) })
 	t.Run("owners", func(t *testing.T) {
 		cases := ownerCases()
 		if os.Getenv(kubeconfigVariable) != "" && cases["adoption"].onRealServer(t, admin) == nil {
@@ -299,8 +318,9 @@ func (c permissionCase) onRealServer(t *testing.T, admin *rest.Config) (err erro
 		time.Sleep(compactionPoll)
 	}
 
-	// A binding whose role is missing gets a 404.
-	if !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) {
+	// A binding whose role is missing gets a 404, and some kinds ask as part of their validation.
+	isRefusal := apierrors.IsForbidden(err) || apierrors.HasStatusCause(err, metav1.CauseTypeForbidden)
+	if !isRefusal && !apierrors.IsNotFound(err) {
 		t.Fatal(err)
 	}
 	return err
@@ -308,6 +328,10 @@ func (c permissionCase) onRealServer(t *testing.T, admin *rest.Config) (err erro
 
 // underCheck returns what Check reports about the operator.
 func (c permissionCase) underCheck(t *testing.T) harktest.Report {
+	// Check fails for a controller that changes nothing, such as one with only a dry run.
+	const change = "create {apiVersion: v1, kind: ConfigMap, metadata: {namespace: ID, name: started}}"
+	c.writes = append([]string{change}, c.writes...)
+
 	var variables *strings.Replacer
 	return harktest.Check(t, harktest.Scenario{
 		Setup: func(s *harktest.Server) (err error) {
@@ -338,16 +362,22 @@ func parseObject(text string) *unstructured.Unstructured {
 	return object
 }
 
-// writeObject creates or applies an object, and replaces it with the response.
+// writeObject sends one of permissionCase.writes, and replaces the object with the response.
 func writeObject(ctx context.Context, config *rest.Config, verb string, object *unstructured.Unstructured) (err error) {
 	objects := dynamic.NewForConfigOrDie(config).Resource(resourceOf(object.GroupVersionKind())).
 		Namespace(object.GetNamespace())
 
 	var written *unstructured.Unstructured
-	if verb == "apply" {
+	switch verb {
+	case "apply":
 		written, err = objects.Apply(ctx, object.GetName(), object, metav1.ApplyOptions{FieldManager: "test", Force: true})
-	} else {
+	case "create":
 		written, err = objects.Create(ctx, object, metav1.CreateOptions{})
+	case "try":
+		written, err = objects.Create(ctx, object, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	default:
+		patch := must.Get(object.MarshalJSON())
+		written, err = objects.Patch(ctx, object.GetName(), types.MergePatchType, patch, metav1.PatchOptions{}, verb)
 	}
 	if err == nil {
 		*object = *written

@@ -94,11 +94,13 @@ func (p Permission) Action() string {
 // that say which role they belong in.
 func FormatRules(permissions []Permission) []string {
 	// The names of objects are left out, because a test has only examples. But bind
-	// without a name would let the controller make anybody an administrator.
+	// without a name would let the controller make anybody an administrator. So would
+	// a rule for all signers, and one for all drivers would let it speak for others.
 	verbs := map[Permission][]string{}
 	for _, p := range permissions {
 		verb := p.Verb
-		if verb != "bind" {
+		keepsName := verb == "bind" || p.Resource == "signers" || p.Resource == "resourceclaims/driver"
+		if !keepsName {
 			p.Name = ""
 		}
 		p.Verb = ""

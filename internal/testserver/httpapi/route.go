@@ -81,6 +81,7 @@ func (h *Handler) serveResource(
 		Name:        info.Name,
 		Subresource: info.Subresource,
 		Author:      service.AuthorOf(r.Context()),
+		Verb:        info.Verb,
 	}
 	if !pathMatchesScope(k, info) {
 		return notFoundError()

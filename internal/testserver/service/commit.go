@@ -102,6 +102,13 @@ func (s *Service) reportChange(t Target, before *Record, c storeChange) {
 	s.options.OnChange(t, old, next)
 }
 
+// reportUnstored calls Options.OnUnstored, if it is set.
+func (s *Service) reportUnstored(t Target, old, next *object.Version) {
+	if s.options.OnUnstored != nil {
+		s.options.OnUnstored(t, old, next)
+	}
+}
+
 // commitNew stores a new object, or returns an AlreadyExists error if its name
 // is taken. A dry run stores nothing.
 func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*object.Version, error) {
@@ -113,6 +120,7 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 	}
 
 	if o.DryRun {
+		s.reportUnstored(t, nil, version)
 		if s.currentRecord(t) != nil {
 			return nil, s.alreadyExistsError(t)
 		}
@@ -127,6 +135,7 @@ func (s *Service) commitNew(t Target, obj runtime.Object, o WriteOptions) (*obje
 
 	err := s.commit(t, storeChange{Resource: t.Kind.StorageName(), Key: t.Key(), Value: version})
 	if errors.Is(err, mvcc.ErrConflict) {
+		s.reportUnstored(t, nil, version)
 		return nil, s.alreadyExistsError(t)
 	}
 	if err != nil {
@@ -160,6 +169,7 @@ func (s *Service) commitIfChanged(
 	toStorageKind(t.Kind, next)
 	version := object.New(t.Kind.StorageKind(), next)
 	if isNoOpUpdate(record.Value, version) {
+		s.reportUnstored(t, record.Value, record.Value)
 		return record.Value, nil
 	}
 	return s.commitUnlessDryRun(t, record, version, dryRun)
@@ -189,6 +199,7 @@ func (s *Service) commitUnlessDryRun(
 ) (*object.Version, error) {
 	var err error
 	if dryRun {
+		s.reportUnstored(t, record.Value, version)
 		err = checkEncodable(version)
 	} else {
 		err = s.commitUpdate(t, record, version)

@@ -36,6 +36,11 @@ type Options struct {
 	// write to the service, because it may run under definitionsMu.
 	OnChange func(t Target, old, next *object.Version)
 
+	// OnUnstored, if not nil, is like OnChange for a valid creation or update that
+	// stores nothing, because it is a dry run, changes nothing, or finds its name
+	// taken. A real server has authorized and admitted such a write all the same.
+	OnUnstored func(t Target, old, next *object.Version)
+
 	// BeforeDelete, if not nil, may change the options of a deletion before they
 	// are validated. ForceRemove takes no options, and does not call it.
 	BeforeDelete func(Target, *metav1.DeleteOptions)

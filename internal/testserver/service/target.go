@@ -23,6 +23,8 @@ type Target struct {
 
 	// Author is who makes the request. It is not part of the URL.
 	Author Author
+	// Verb is that of the request, as in RBAC. It is "" without a request.
+	Verb string
 }
 
 // Key returns the namespace and name of the target.
