@@ -26,7 +26,7 @@ func signerCases() map[string]permissionCase {
 	request := must.Get(cert.MakeCSR(key, &pkix.Name{CommonName: "test"}, nil, nil))
 	authority := must.Get(cert.NewSelfSignedCACert(cert.Config{CommonName: "test"}, key.(crypto.Signer)))
 
-	const header = "{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: ID}, "
+	const header = "{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {name: ID_A}, "
 	pending := header + "spec: {signerName: example.com/a, usages: [client auth], request: " +
 		yamlText(base64.StdEncoding.AppendEncode(nil, request)) + "}}"
 	write := func(subresource, condition string) []string {

@@ -60,6 +60,10 @@ func nameValidator(k *kind.Kind) validation.ValidateNameFunc {
 		return validation.NameIsDNSLabel
 	case k.GVK.Group == "rbac.authorization.k8s.io", k.GVK.Group == "policy":
 		return validatePathSegment
+	case k.StorageName() == "clustertrustbundles.certificates.k8s.io",
+		k.StorageName() == "certificatesigningrequests.certificates.k8s.io":
+		// The name of a bundle has colons, and that of a kubelet's request capitals.
+		return validatePathSegment
 	}
 	return validation.NameIsDNSSubdomain
 }
