@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -286,31 +287,83 @@ func TestWrite_doesNotWaitIfItBringsAnObjectIntoTheSelection(t *testing.T) {
 	})
 }
 
-func TestWrite_letsAReconcileWithManyWritesMeetItsTimeout(t *testing.T) {
+// testWithTimeout runs a test while a controller with a Timeout of 10 s reconciles the
+// ConfigMap "a". f.results gets that name for each call of work that has ended in time.
+func testWithTimeout(t *testing.T, lag time.Duration, work func(context.Context, *family), test func(*family)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &family{Rig: rigWithConfigMaps(t), t: t}
-		child := rig.Secret("default", "child", "")
-		rig.Must(t, f.Create(t.Context(), child))
+		rig.Must(t, f.Create(t.Context(), rig.Secret("default", "child", "")))
 
 		o := rig.Calling(&f.results, func(ctx context.Context, _ *hark.Cache, _ hark.Key) error {
-			for range 20 {
-				rig.Must(t, f.Change(ctx, child, func() { child.Labels["n"] += "1" }))
-				_, err := f.secrets().Patch(ctx, "child", types.MergePatchType, []byte(`{"data":{"k":"dg=="}}`), metav1.PatchOptions{})
-				if err != nil {
-					return err
-				}
-			}
-			time.Sleep(7 * time.Second)
+			work(ctx, f)
 			return ctx.Err()
 		}, rig.Cached[corev1.Secret]())
 		o.Timeout = 10 * time.Second
-		rig.Start(t, hark.New(f.Manager(), o))
+		rig.Start(t, hark.New(f.ManagerWith(hark.ManagerOptions{Logger: f.log.Logger()}), o))
 		rig.Settle(time.Minute)
 
-		f.delayWatch(time.Second)
+		f.delayWatch(lag)
 		rig.Must(t, f.Create(t.Context(), rig.ConfigMap("a")))
+		test(f)
+	})
+}
+
+// patchAfterAnotherWriter makes a write that has to wait for the watch.
+func (f *family) patchAfterAnotherWriter(ctx context.Context, name string) {
+	secret := rig.Secret("default", name, "")
+	rig.Must(f.t, f.Change(ctx, secret, func() { secret.Labels["n"] = secret.ResourceVersion }))
+	body := []byte(`{"data":{"k":"dg=="}}`)
+	rig.Must(f.t, rig.ErrorOf(f.secrets().Patch(ctx, name, types.MergePatchType, body, metav1.PatchOptions{})))
+}
+
+// writingAndWorking returns a reconcile with twenty writes that wait, and other work.
+func writingAndWorking(workTime time.Duration) func(context.Context, *family) {
+	return func(ctx context.Context, f *family) {
+		for range 20 {
+			f.patchAfterAnotherWriter(ctx, "child")
+		}
+		time.Sleep(workTime)
+	}
+}
+
+func TestWrite_letsAReconcileWithManyWritesMeetItsTimeout(t *testing.T) {
+	testWithTimeout(t, time.Second, writingAndWorking(7*time.Second), func(f *family) {
 		rig.Settle(10 * time.Second)
-		f.results.Want(t, "a")
+		f.results.Want(f.t, "a")
+	})
+}
+
+func TestWrite_sparesTheRetryOfAReconcileThatHasSpentItsBudget(t *testing.T) {
+	// The first reconcile waits for 2.5 s, and so misses its Timeout.
+	testWithTimeout(t, time.Second, writingAndWorking(8*time.Second), func(f *family) {
+		rig.Settle(11 * time.Second)
+		f.results.Want(f.t, "")
+		rig.Settle(8 * time.Second)
+		f.results.Want(f.t, "a")
+	})
+}
+
+func TestWrite_chargesOverlappingWaitsOnce(t *testing.T) {
+	const lag = 100 * time.Millisecond
+	patchInParallel := func(ctx context.Context, f *family) {
+		var patches sync.WaitGroup
+		for n := range 99 {
+			name := fmt.Sprint("secret-", n)
+			rig.Must(f.t, f.Create(ctx, rig.Secret("default", name, "")))
+			patches.Go(func() { f.patchAfterAnotherWriter(ctx, name) })
+		}
+		patches.Wait()
+		f.patchAfterAnotherWriter(ctx, "child")
+	}
+
+	testWithTimeout(t, lag, patchInParallel, func(f *family) {
+		rig.Settle(2 * lag)
+		f.results.Want(f.t, "a")
+		rig.WantEqual(f.t, len(f.log.Logged("the watch is late")), 0)
+
+		// Other writes still wait for the parent, so no reader sees an orphan.
+		f.adopt()
+		rig.WantEqual(f.t, f.took(stampChild), lag)
 	})
 }
 

@@ -3,7 +3,7 @@ package factory
 import (
 	"context"
 	"reflect"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -43,13 +43,15 @@ func (s subscriber) awaitOtherWriters(w *writes.Write, response *wire.Object) {
 		return version
 	}
 
-	start := time.Now()
-	budget, _ := w.Context().Value(waitBudgetKey{}).(*atomic.Int64)
-	isLate := s.Informer.AwaitWatch(w.Context(), w.Key.Namespace, waitDeadline(w, budget), needed)
-	if budget != nil {
-		budget.Add(-int64(time.Since(start)))
+	deadline := waitDeadline(w)
+	if budget, ok := w.Context().Value(waitBudgetKey{}).(*waitBudget); ok {
+		deadline = budget.beginWait(deadline)
+		defer budget.endWait()
 	}
 
+	// A watch that outlasts the budget counts as late too. That spares the retry its
+	// waits, without which a reconcile that needs most of its time would never succeed.
+	isLate := s.Informer.AwaitWatch(w.Context(), w.Key.Namespace, deadline, needed)
 	if isLate {
 		s.factory.log.Warn("the watch is late, so reads may show other writers' changes out of order",
 			"watch", s.Source.Name(), "key", w.Key,
@@ -57,8 +59,29 @@ func (s subscriber) awaitOtherWriters(w *writes.Write, response *wire.Object) {
 	}
 }
 
-// waitBudgetKey is the context key of the time.Duration that is left for awaitOtherWriters.
+// waitDeadline returns when a write stops waiting for the watch, if no budget ends earlier.
+func waitDeadline(w *writes.Write) time.Time {
+	limit := time.Until(w.Answered.Add(maxOrderWait))
+
+	// The write has succeeded, so the wait must not make its request time out.
+	if deadline, ok := w.Context().Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	return time.Now().Add(limit)
+}
+
+// waitBudgetKey is the context key of a *waitBudget.
 type waitBudgetKey struct{}
+
+// waitBudget limits the time during which at least one write of a context waits. Waits
+// that overlap are charged once, because they delay the work only once.
+type waitBudget struct {
+	mu      sync.Mutex
+	waiting int // the number of writes between beginWait and endWait
+	// left is the time that remains. While writes are waiting, it counts from since.
+	left  time.Duration
+	since time.Time
+}
 
 // WithWaitBudget returns a context whose writes together wait for watches during at most a
 // quarter of its time, so that work with many writes still meets its deadline.
@@ -67,23 +90,32 @@ func WithWaitBudget(ctx context.Context) context.Context {
 	if !ok {
 		return ctx
 	}
-	budget := new(atomic.Int64)
-	budget.Store(int64(time.Until(deadline) / 4))
-	return context.WithValue(ctx, waitBudgetKey{}, budget)
+	return context.WithValue(ctx, waitBudgetKey{}, &waitBudget{left: time.Until(deadline) / 4})
 }
 
-// waitDeadline returns when a write stops waiting for the watch. budget may be nil.
-func waitDeadline(w *writes.Write, budget *atomic.Int64) time.Time {
-	limit := time.Until(w.Answered.Add(maxOrderWait))
-	if budget != nil {
-		limit = min(limit, time.Duration(budget.Load()))
+// beginWait starts a wait, and returns its deadline, or the end of the budget if that is
+// earlier. endWait must follow.
+func (b *waitBudget) beginWait(deadline time.Time) time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.waiting == 0 {
+		b.since = time.Now()
 	}
+	b.waiting++
 
-	// The write has succeeded, so the wait must not make its request time out.
-	if deadline, ok := w.Context().Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/2)
+	if end := b.since.Add(b.left); end.Before(deadline) {
+		return end
 	}
-	return time.Now().Add(limit)
+	return deadline
+}
+
+func (b *waitBudget) endWait() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.waiting--
+	if b.waiting == 0 {
+		b.left -= time.Since(b.since)
+	}
 }
 
 // differences returns what readers of the informer could tell apart in two objects.
