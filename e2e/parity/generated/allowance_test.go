@@ -35,13 +35,21 @@ var allowances = []allowance{
 		page:     "docs/reference/rare-cases.md",
 		sentence: "Such a write returns only when the watch has delivered the other change",
 		sides:    onlyManager,
-		size: func(d description, c counts) figures {
-			var waits time.Duration
-			for r, n := range c.contestedWrites {
-				waits += time.Duration(n) * min(d.longestLag(r), 2*time.Second)
-			}
-			return delay(waits)
-		},
+		size:     func(_ description, c counts) figures { return delay(c.waitsForOthers) },
+	},
+	{
+		name:     "applies after an outdated read",
+		page:     "docs/reference/rare-cases.md",
+		sentence: "`Apply` can return a conflict until the watch has delivered that change",
+		sides:    onlyManager,
+		size:     description.outdatedReads,
+	},
+	{
+		name:     "the lists of Apply and Prune",
+		page:     "docs/reference/rare-cases.md",
+		sentence: "so they wait as long as that list takes",
+		sides:    onlyManager,
+		size:     func(_ description, c counts) figures { return delay(c.slowListsOfWrites) },
 	},
 	{
 		name:     "the backoff",
@@ -131,6 +139,64 @@ func (d description) slowLookups(n int) figures {
 		cost[writes] = float64(2 * n)
 	}
 	return cost
+}
+
+// maxConflictsPerTask is twice the number of retries that a backoff fits into the longest
+// silence of a watch. More than that would be a hot loop, which nothing excuses.
+const maxConflictsPerTask = 30
+
+// outdatedReads returns the cost of the reconciles in which hark.Apply has returned a
+// conflict for another writer's change. Each can repeat all writes of the program.
+func (d description) outdatedReads(c counts) figures {
+	n := min(c.outdatedApplies, maxConflictsPerTask*d.tasks)
+	cost := delay(c.lagOfOutdated)
+	cost[reconciles] = float64(n)
+	cost[writes] = float64(n * (len(d.steps) + 1))
+	cost[needless] = float64(n * len(d.steps))
+	return cost
+}
+
+func TestAllowances_excuseAConflictWhileTheWatchIsSilent(t *testing.T) {
+	d := description{
+		steps:      []step{{action: keepChild, verb: byApply, child: 1}},
+		statusVerb: byUpdate,
+		tasks:      1,
+		events: []event{
+			{at: 5 * time.Second, what: silentWatch, resource: configMaps, lasts: time.Minute},
+			{at: 10 * time.Second, what: moveChild, task: taskName(0)},
+			{at: 20 * time.Second, what: editTask, task: taskName(0)},
+		},
+	}
+	j := newJudge(t, d)
+	if broken, _ := j.verdict(managerSide, minRepeats); broken != nil {
+		t.Errorf("it is worse than the peer in\n%s", broken)
+	}
+
+	// The writes are refused, so none of them waits, and that allowance excuses nothing.
+	o := j.run(j.trialOn(managerSide, 0))
+	if o.waitsForOthers != 0 {
+		t.Errorf("writes have waited for %v, want 0", o.waitsForOthers)
+	}
+	o.outdatedApplies = 0
+	o.lagOfOutdated = 0
+	if compare(d, managerSide, o, j.peersWorst())[timeWrong] == "" {
+		t.Errorf("a Task that is wrong for %v needs no allowance", o.longestWrong)
+	}
+}
+
+func TestAllowances_grantAWriteTheTimeThatItHasWaited(t *testing.T) {
+	const lag = 300 * time.Millisecond
+	d := description{
+		steps:      []step{{action: annotateTask, verb: byPatch}},
+		statusVerb: byPatch,
+		tasks:      1,
+		lags:       map[resource]time.Duration{tasks: lag},
+		stamped:    tasks,
+	}
+	o := trial{description: d, side: managerSide, budget: 50}.run(t)
+	if o.waitsForOthers < lag-maxOneWay || o.waitsForOthers > lag {
+		t.Errorf("one stamped write has waited for %v, want nearly %v", o.waitsForOthers, lag)
+	}
 }
 
 func TestAllowances_quoteTheDocs(t *testing.T) {

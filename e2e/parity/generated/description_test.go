@@ -16,6 +16,8 @@ type description struct {
 	// statusVerb is how the status is written, at the latest after the last step.
 	statusVerb verb
 	traits     []trait
+	// timeout limits each reconcile, unless it is 0.
+	timeout time.Duration
 
 	// tasks is the number of Tasks that exist from the start.
 	tasks int
@@ -44,6 +46,8 @@ const (
 	tracksTasks     trait = "reconciles all Tasks when one comes or goes"
 	tracksSecret    trait = "reconciles the readers of the shared Secret when it changes"
 	oneWorker       trait = "has one worker instead of two"
+	adopts          trait = "adopts its password and its set if they have lost their owner"
+	detachesSet     trait = "gives its set no owner references, and prunes it in a finalizer if it has one"
 
 	adapterQueue  trait = "on harkctrl, uses NewQueue"
 	adapterWrap   trait = "on harkctrl, uses Wrap"
@@ -69,6 +73,8 @@ const (
 
 	keepChild    action = "keep a ConfigMap up to date"
 	keepSecret   action = "create a Secret of its own"
+	keepPassword action = "keep a generated password in a Secret"
+	keepSet      action = "apply a set of ConfigMaps that are named after its value, and prune the others"
 	keepPods     action = "replace its outdated pods"
 	annotateTask action = "annotate its Task"
 	writeStatus  action = "write the status"
@@ -112,6 +118,7 @@ const (
 	everyTime      manner = "in every reconcile"
 	ifCacheDiffers manner = "if the library finds that the cached one differs"
 	oneAtATime     manner = "one in each reconcile"
+	inParallel     manner = "in parallel"
 	generatedNames manner = "with generated names"
 	uniqueErrors   manner = "with a request ID in each error"
 )
@@ -122,17 +129,20 @@ type happening string
 const (
 	createTask   happening = "a user creates a Task"
 	editTask     happening = "a user edits a Task"
+	editTwice    happening = "a user edits a Task twice"
 	breakTask    happening = "a user breaks a Task"
 	deleteTask   happening = "a user deletes a Task"
 	unselectTask happening = "a Task leaves the selector"
-	editChild    happening = "somebody edits the ConfigMaps of a Task"
+	editChild    happening = "somebody edits the ConfigMaps and the password of a Task"
 	deleteChild  happening = "somebody deletes a child of each kind of a Task"
 	moveChild    happening = "the children of a Task move to the other selector"
+	orphanChild  happening = "the password and the set of a Task lose their owner"
 	rotateSecret happening = "somebody rotates the shared Secret"
 	changeCloud  happening = "the cloud changes"
 	otherWriter  happening = "another writer annotates all objects"
 
 	silentWatch   happening = "the watch is silent"
+	failWrite     happening = "the next write gets 500"
 	throttleLists happening = "lists get 429"
 	expireWatches happening = "all watches expire"
 	restart       happening = "the process restarts"
@@ -169,16 +179,24 @@ func (d description) meets(what ...happening) bool {
 func (d description) watches(r resource) bool {
 	switch r {
 	case configMaps:
-		return d.does(getChild, listChildren, keepChild)
+		return d.does(getChild, listChildren, keepChild, keepSet)
 	case pods:
 		return d.does(listPods, keepPods)
 	case secrets:
-		return d.readsShared() || d.does(keepSecret)
+		return d.readsShared() || d.ownsSecrets()
 	}
 	return true
 }
 
 func (d description) readsShared() bool { return d.does(getShared, listShared, stampShared) }
+
+func (d description) ownsSecrets() bool { return d.does(keepSecret, keepPassword) }
+
+// isSetDetached reports whether detachesSet takes effect. It is a choice for the whole
+// kind, and the ConfigMaps of keepChild need their owner references.
+func (d description) isSetDetached() bool {
+	return d.has(detachesSet) && d.does(keepSet) && !d.does(keepChild)
+}
 
 func (d description) hasStandby() bool { return d.meets(failover, crash) }
 
@@ -204,8 +222,11 @@ func (d description) String() string {
 		line("  %d. %s", i+1, s)
 	}
 	line("  %d. %s", len(d.steps)+1, step{action: writeStatus, verb: d.statusVerb})
-	if len(d.traits) > 0 {
+	if len(d.traits) > 0 || d.timeout > 0 {
 		line("The program")
+	}
+	if d.timeout > 0 {
+		line("  - has a timeout of %v", d.timeout)
 	}
 	for _, t := range d.traits {
 		line("  - %s", t)

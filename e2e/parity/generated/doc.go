@@ -13,10 +13,10 @@
 // sentence of the docs that tells users about it (allowance_test.go).
 //
 // A seed does not fix the order of goroutines, or the jitter of a backoff, so
-// either side can be lucky. A description therefore fails only if Hark breaks the
-// same rule in several attempts, each with a slightly different timing, and each
-// compared with the peer's worst figures so far. The price is that a rare race
-// does not fail this test. Those are the job of suites/simulation.
+// either side can be lucky. If Hark breaks a rule, the description is therefore
+// run again, each time with a slightly different timing. It fails if Hark breaks
+// that rule in three of twelve attempts, beside the peer's worst figures in thirty.
+// So a race fails the test unless it is rare, or the peer has it too.
 //
 // A description that fails is shrunk, and printed with the command that repeats
 // it:

@@ -55,6 +55,12 @@ func (w *world) begin(ctx context.Context, e event) (undo func()) {
 		w.noteOtherWrite(tasks, task, w.server.Create(w.t.Context(), task))
 	case editTask:
 		changeTask(func() { task.Spec.Value = value })
+	case editTwice:
+		changeTask(func() { task.Spec.Value = value })
+		w.observer.noteChange()
+		if pause(ctx, e.period) {
+			changeTask(func() { task.Spec.Value = value + "-again" })
+		}
 	case breakTask:
 		changeTask(func() { task.Spec.Broken = true })
 		return func() { changeTask(func() { task.Spec.Broken = false }) }
@@ -65,9 +71,10 @@ func (w *world) begin(ctx context.Context, e event) (undo func()) {
 			changeTask(func() { delete(task.Labels, tierLabel) })
 			return func() { changeTask(func() { task.Labels[tierLabel] = "a" }) }
 		}
-	case editChild, deleteChild, moveChild:
-		w.disturbChildren(e, configMaps)
-		w.disturbChildren(e, pods)
+	case editChild, deleteChild, moveChild, orphanChild:
+		for _, r := range []resource{configMaps, pods, secrets} {
+			w.disturbChildren(e, r)
+		}
 	case rotateSecret:
 		secret := &corev1.Secret{ObjectMeta: labelled(sharedName, sharedName)}
 		w.changeAsOther(secrets, secret, func() { secret.Data[valueKey] = []byte(value) })
@@ -78,6 +85,8 @@ func (w *world) begin(ctx context.Context, e event) (undo func()) {
 
 	case silentWatch:
 		return w.delayWatch(e.resource, time.Hour)
+	case failWrite:
+		w.network.failNextWrite(e.resource)
 	case throttleLists:
 		w.network.throttles.Add(1)
 		return func() { w.network.throttles.Add(-1) }
@@ -99,11 +108,16 @@ func (w *world) disturbChildren(e event, r resource) {
 
 	for i, child := range children {
 		configMap, isConfigMap := child.(*corev1.ConfigMap)
+		part := child.GetLabels()[partLabel]
 		switch {
 		case e.what == deleteChild && i == 0:
 			w.noteOtherWrite(r, child, w.server.Delete(w.t.Context(), child))
 		case e.what == editChild && isConfigMap:
 			w.changeAsOther(r, child, func() { configMap.Data[valueKey] = "edited" })
+		case e.what == editChild && part == passwordPart:
+			w.rotatePassword(child.(*corev1.Secret), fmt.Sprint("rotated at ", e.at))
+		case e.what == orphanChild && part != "" && w.has(adopts):
+			w.changeAsOther(r, child, func() { child.SetOwnerReferences(nil) })
 		case e.what == moveChild:
 			otherTier := map[string]string{"a": "b", "b": "a"}
 			w.changeAsOther(r, child, func() {

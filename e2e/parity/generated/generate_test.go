@@ -15,17 +15,18 @@ var (
 		getTask, getLiveTask, getSibling, listTasks, listTasks, getChild, listChildren, listPods,
 		getShared, getShared, listShared,
 		keepChild, keepChild, keepChild, keepSecret, keepSecret, keepPods, keepPods,
+		keepPassword, keepPassword, keepSet, keepSet,
 		annotateTask, writeStatus, stampShared, stampShared, heartbeat,
-		callCloud, callCloud, pollCloud, work,
+		callCloud, callCloud, callCloud, pollCloud, work,
 	}
 	happenings = []happening{
-		createTask, editTask, editTask, editTask, breakTask, breakTask, deleteTask, unselectTask,
-		editChild, deleteChild, moveChild, moveChild, rotateSecret, changeCloud,
-		otherWriter, otherWriter, silentWatch, throttleLists, expireWatches,
+		createTask, editTask, editTask, editTwice, editTwice, breakTask, deleteTask, unselectTask,
+		editChild, editChild, deleteChild, moveChild, moveChild, orphanChild, orphanChild, rotateSecret, changeCloud,
+		otherWriter, otherWriter, silentWatch, failWrite, throttleLists, expireWatches,
 	}
 	traits = []trait{
 		reportsErrors, alwaysWrites, parksBroken, hasFinalizer, filtersTasks, filtersChildren,
-		selectsTasks, oneSelector, twoSelectors, tracksTasks, tracksSecret, oneWorker,
+		selectsTasks, oneSelector, twoSelectors, tracksTasks, tracksSecret, oneWorker, adopts, detachesSet,
 		adapterQueue, adapterWrap, adapterWrites, oldServer, managedFields,
 	}
 	changeVerbs = []verb{byUpdate, byPatch, byPatch, byLockedPatch}
@@ -47,8 +48,12 @@ func generate(seed uint64) description {
 	}
 
 	g.chooseConditions()
+	g.chooseTimeout()
 	for range g.IntN(9) {
 		g.addEvent(g.pick(happenings...))
+	}
+	if !g.oneIn(3) {
+		g.addEvent(breakTask)
 	}
 	if g.oneIn(4) {
 		g.addEvent(g.pick(restart, failover, failover, crash))
@@ -69,7 +74,7 @@ func (g *generator) chooseTraits() {
 	for _, t := range traits {
 		odds := 3
 		switch t {
-		case reportsErrors:
+		case reportsErrors, parksBroken, adopts:
 			odds = 2
 		case managedFields:
 			odds = 8 // They cost more CPU than all the rest of a write.
@@ -102,6 +107,8 @@ func (g *generator) addStep() {
 	case keepPods:
 		s.verb = g.pick(byDeletion, byEviction)
 		manners = []manner{oneAtATime, generatedNames}
+	case keepSet:
+		manners = []manner{inParallel, inParallel}
 	case annotateTask, writeStatus:
 		s.verb = g.pick(changeVerbs...)
 	case stampShared:
@@ -152,6 +159,20 @@ func (g *generator) chooseConditions() {
 	}
 }
 
+// chooseTimeout may give the program a timeout, which leaves room for its work and for
+// a few slow requests.
+func (g *generator) chooseTimeout() {
+	if !g.oneIn(3) {
+		return
+	}
+	g.timeout = g.seconds(1, 3, 30) + 4*g.listDelay
+	for _, s := range g.steps {
+		if s.action == work {
+			g.timeout += s.period
+		}
+	}
+}
+
 // addEvent adds an event at a random time, unless the program would not notice it.
 func (g *generator) addEvent(what happening) {
 	e := event{what: what, at: time.Duration(g.IntN(400)) * 100 * time.Millisecond}
@@ -163,6 +184,10 @@ func (g *generator) addEvent(what happening) {
 		e.task = taskName(g.tasks + len(g.events))
 	case editTask, deleteTask:
 		e.task = someTask
+	case editTwice:
+		// The second edit arrives during the reconcile of the first, whatever the lag.
+		e.task = someTask
+		e.period = g.seconds(0.001, 0.001, 0.04)
 	case breakTask:
 		e.task = someTask
 		e.lasts = g.seconds(0, 2, 30)
@@ -173,7 +198,12 @@ func (g *generator) addEvent(what happening) {
 		isNoticed = g.has(selectsTasks)
 	case editChild, deleteChild, moveChild:
 		e.task = someTask
-		isNoticed = g.does(keepChild, keepPods)
+		isNoticed = g.does(keepChild, keepPods, keepPassword, keepSet)
+	case orphanChild:
+		e.task = someTask
+		isNoticed = g.has(adopts) && g.does(keepPassword, keepSet)
+	case failWrite:
+		e.resource = g.watchedResource()
 	case rotateSecret:
 		isNoticed = g.readsShared()
 	case changeCloud:
@@ -191,8 +221,14 @@ func (g *generator) addEvent(what happening) {
 	case failover, crash:
 		e.at += standbyLead + 5*time.Second
 	}
-	if isNoticed {
-		g.events = append(g.events, e)
+	if !isNoticed {
+		return
+	}
+	g.events = append(g.events, e)
+
+	// Two errors in one reconcile would hardly ever meet by chance.
+	if what == breakTask && g.has(reportsErrors) && !g.oneIn(3) {
+		g.events = append(g.events, event{what: failWrite, at: e.at, resource: tasks})
 	}
 }
 
@@ -205,9 +241,9 @@ func TestGenerate_usesEveryIngredientInTheDefaultSeeds(t *testing.T) {
 	wanted := slices.Concat(
 		asStrings(actions...), asStrings(happenings...), asStrings(traits...),
 		asStrings(restart, failover, crash),
-		asStrings(everyTime, ifCacheDiffers, oneAtATime, generatedNames, uniqueErrors),
+		asStrings(everyTime, ifCacheDiffers, oneAtATime, inParallel, generatedNames, uniqueErrors),
 		[]string{"by update", "by merge patch", "by apply", "by deletion", "by eviction"},
-		[]string{"is 10s late", "each list takes", "a webhook stamps"},
+		[]string{"is 10s late", "each list takes", "a webhook stamps", "has a timeout"},
 	)
 	for _, ingredient := range wanted {
 		if !strings.Contains(printed.String(), ingredient) {

@@ -21,7 +21,6 @@ const defaultSeeds = 200
 var (
 	seeds      = flag.Uint64("seeds", defaultSeeds, "the number of seeds")
 	firstSeed  = flag.Uint64("first", 1, "the first seed")
-	attempts   = flag.Int("attempts", 6, "the number of attempts that must all break a rule")
 	maxShrinks = flag.Int("shrink", 3, "the number of failures to shrink")
 	printTrace = flag.Bool("trace", false, "print what happens in a failing program, on both sides")
 )
@@ -41,21 +40,22 @@ func TestGeneratedPrograms(t *testing.T) {
 		first, count = seed, 1
 	}
 
-	var judged, failed uint64
+	var ran, judged, failed uint64
 	for seed := first; seed < first+count; seed++ {
-		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			j := &judge{t: t, description: generate(seed)}
+		passed := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			ran++
+			j := newJudge(t, generate(seed))
 			if !j.settlesOnPeer(0) {
 				t.Skipf("it does not settle on the peer: %v\n%s", j.peerOutcomes[0].defects, j.description)
 			}
 
 			judged++
 			for _, on := range harkSides {
-				if broken := j.verdict(on, *attempts); broken != nil {
+				if broken, _ := j.verdict(on, peerAttempts); broken != nil {
 					t.Errorf("%s is worse than the peer in\n%s%s", on, broken, j.description)
 					t.Logf("to repeat: make parity-generated SEED=%d", seed)
 					if failed < uint64(*maxShrinks) {
-						reportSmallest(j, on, broken)
+						reportSmallest(t, j.description, on, broken)
 					}
 				}
 			}
@@ -65,37 +65,37 @@ func TestGeneratedPrograms(t *testing.T) {
 		}
 	}
 
-	fmt.Printf("GENERATED %d programs: %d settle on the peer, %d of those fail\n", count, judged, failed)
-	if count >= 100 && judged < count*3/4 {
+	fmt.Printf("GENERATED %d programs: %d settle on the peer, %d of those fail\n", ran, judged, failed)
+	if ran >= 100 && judged < ran*3/4 {
 		t.Error("too few programs settle on the peer, so the test shows little")
 	}
 }
 
 // reportSmallest logs the smallest description that still breaks one of the rules.
-func reportSmallest(j *judge, on side, broken violations) {
-	stillFails := func(attempts int) func(description) bool {
+func reportSmallest(t *testing.T, d description, on side, broken violations) {
+	stillFails := func(peerAttempts int) func(description) bool {
 		return func(d description) bool {
-			found := (&judge{t: j.t, description: d}).verdict(on, attempts)
+			found, _ := newJudge(t, d).verdict(on, peerAttempts)
 			maps.DeleteFunc(found, func(r rule, _ string) bool { return broken[r] == "" })
 			return len(found) > 0
 		}
 	}
 
 	// Few attempts are quick, but may lead to a description that fails only by chance.
-	small := shrink(j.description, stillFails(min(2, *attempts)))
-	if !stillFails(*attempts)(small) {
-		small = shrink(j.description, stillFails(*attempts))
+	small := shrink(d, stillFails(minRepeats))
+	if !stillFails(peerAttempts)(small) {
+		small = shrink(d, stillFails(peerAttempts))
 	}
-	j = &judge{t: j.t, description: small}
-	broken = j.verdict(on, 1)
-	j.t.Logf("the smallest program that fails on %s is worse in\n%s%s", on, broken, j.description)
+	j := newJudge(t, small)
+	found, attempt := j.verdict(on, minRepeats)
+	t.Logf("the smallest program that fails on %s is worse in\n%s%s", on, found, small)
 
 	if *printTrace {
 		for _, s := range []side{peer, on} {
 			fmt.Printf("--- trace on %s\n", s)
-			tr := j.trialOn(s, 0)
+			tr := j.trialOn(s, attempt)
 			tr.trace = os.Stdout
-			tr.run(j.t)
+			tr.run(t)
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,6 +22,7 @@ type state struct {
 	secrets      []*corev1.Secret
 	resources    map[string]string
 	cloudVersion int
+	passwords    map[types.UID]string
 }
 
 func (w *world) readState() state {
@@ -31,6 +34,7 @@ func (w *world) readState() state {
 		secrets:      listAll[*corev1.Secret](w.server),
 		resources:    w.cloud.allResources(),
 		cloudVersion: w.cloud.poll(),
+		passwords:    w.knownPasswords(),
 	}
 	for _, task := range s.all {
 		if task.Labels[tierLabel] != "" {
@@ -67,6 +71,16 @@ func (s state) defects() map[string]string {
 	for name := range s.resources {
 		if s.has(hasFinalizer) && find(s.all, name) == nil {
 			defects[name] = "is gone without its cleanup"
+		}
+	}
+	for _, child := range s.configMaps {
+		if name := child.Labels[ownerLabel]; s.prunesInCleanup() && find(s.all, name) == nil {
+			defects[name] = "has left its set behind"
+		}
+	}
+	for _, secret := range s.secrets {
+		if known, ok := s.passwords[secret.UID]; ok && known != string(secret.Data[passwordKey]) {
+			defects[secret.Labels[ownerLabel]] = "has lost its password"
 		}
 	}
 	return defects
@@ -112,6 +126,11 @@ func (s state) showsResult(task *Task, step step) bool {
 		return child != nil && child.Data[valueKey] == task.Spec.Value
 	case keepSecret:
 		return find(s.secrets, task.Name) != nil
+	case keepPassword:
+		secret := find(s.secrets, passwordName(task))
+		return secret != nil && metav1.IsControlledBy(secret, task) && string(secret.Data[valueKey]) == task.Spec.Value
+	case keepSet:
+		return s.hasRightSet(task)
 	case keepPods:
 		return s.hasRightPods(task)
 	case annotateTask:
@@ -126,6 +145,21 @@ func (s state) showsResult(task *Task, step step) bool {
 		return task.Status.Polled == s.cloudVersion
 	}
 	return true
+}
+
+func (s state) hasRightSet(task *Task) bool {
+	var names []string
+	for _, child := range s.configMaps {
+		if !s.isInSet(child, task) {
+			continue
+		}
+		if child.Data[valueKey] != task.Spec.Value {
+			return false
+		}
+		names = append(names, child.Name)
+	}
+	slices.Sort(names)
+	return slices.Equal(names, setNames(task))
 }
 
 func (s state) hasRightPods(task *Task) bool {

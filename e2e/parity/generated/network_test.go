@@ -1,12 +1,15 @@
 package generated
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
@@ -24,6 +27,8 @@ type network struct {
 	mu sync.Mutex
 	// otherWrites has the time at which somebody else last wrote each object.
 	otherWrites map[target]time.Time
+	// failing has the kinds whose next write fails.
+	failing map[resource]bool
 }
 
 // target is the object or the collection that a request is about.
@@ -33,7 +38,7 @@ type target struct {
 }
 
 func newNetwork(w *world) *network {
-	return &network{world: w, otherWrites: map[target]time.Time{}}
+	return &network{world: w, otherWrites: map[target]time.Time{}, failing: map[resource]bool{}}
 }
 
 // maxOneWay limits the time to the server, and the time back.
@@ -55,7 +60,7 @@ func targetOf(r *http.Request) (t target, subresource string) {
 }
 
 func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-	t, subresource := targetOf(r)
+	t, _ := targetOf(r)
 	if !slices.Contains(resources, t.resource) {
 		// Discovery and leader election are not the program's requests.
 		return next.RoundTrip(r)
@@ -69,19 +74,24 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 	if isList && !isThrottled {
 		delay += n.world.listDelay
 	}
+	if isList && r.Context().Value(inWriteKey{}) != nil {
+		n.noteListOfWrite(isThrottled)
+	}
 	if err := sleep.For(r.Context(), delay); err != nil {
 		return nil, err
 	}
 
 	var response *http.Response
 	var err error
+	var isContested bool
 	switch {
 	case isThrottled:
 		response = flaky.Throttle(r)
 	case r.Method == http.MethodGet:
 		response, err = next.RoundTrip(r)
 	default:
-		response, err = n.write(next, r, t, subresource)
+		isContested = n.isStamped(r) || n.mayLackOtherWrite(t)
+		response, err = n.write(next, r)
 	}
 	if err != nil {
 		return nil, err
@@ -92,29 +102,94 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 		_ = response.Body.Close()
 		return nil, err
 	}
+	if answered, ok := r.Context().Value(answeredKey{}).(*time.Time); ok && isContested && isSuccess(response) {
+		*answered = time.Now()
+	}
 	return response, nil
 }
 
-func (n *network) write(
-	next http.RoundTripper, r *http.Request, t target, subresource string,
-) (*http.Response, error) {
-	defer n.world.observer.noteChange()
-	isStamped := t.resource == n.world.stamped && subresource == "" && r.Method != http.MethodDelete
-	isContested := isStamped || n.mayLackOtherWrite(t)
+// inWriteKey marks the context of hark.Apply and hark.Prune.
+type inWriteKey struct{}
 
-	n.world.count(func(c *counts) {
+func inWrite(ctx context.Context) context.Context { return context.WithValue(ctx, inWriteKey{}, true) }
+
+func (n *network) noteListOfWrite(isThrottled bool) {
+	cost := n.world.listDelay
+	if isThrottled {
+		cost = flaky.RetryAfter
+	}
+	n.world.count(func(c *counts) { c.slowListsOfWrites += cost })
+}
+
+func isSuccess(r *http.Response) bool { return r.StatusCode < http.StatusMultipleChoices }
+
+// answeredKey is the context key of a *time.Time. It is set when a response leaves the
+// network that may show another writer's change, and stays zero for all others.
+type answeredKey struct{}
+
+// maxWaitForOthers is the limit that the docs give for the wait of one write.
+const maxWaitForOthers = 2 * time.Second
+
+// measureWait lies above Hark's transport, and counts for how long that holds a
+// response back because of another writer.
+func (n *network) measureWait(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+	var answered time.Time
+	response, err := next.RoundTrip(r.WithContext(context.WithValue(r.Context(), answeredKey{}, &answered)))
+	if !answered.IsZero() {
+		n.world.count(func(c *counts) { c.waitsForOthers += min(time.Since(answered), maxWaitForOthers) })
+	}
+	return response, err
+}
+
+func (n *network) write(next http.RoundTripper, r *http.Request) (response *http.Response, err error) {
+	w := n.world
+	t, subresource := targetOf(r)
+	before := w.server.Version()
+	switch {
+	case n.takeFailure(t.resource):
+		response = flaky.Refuse(r, http.StatusInternalServerError, metav1.StatusReasonInternalError)
+	case n.isStamped(r):
+		response, err = sendStamped(next, r)
+	default:
+		response, err = next.RoundTrip(r)
+	}
+	isNeedless := err == nil && isSuccess(response) && w.server.Version() == before
+
+	w.count(func(c *counts) {
 		c.writes++
+		if isNeedless {
+			c.needlessWrites++
+		}
 		if subresource == "eviction" {
 			c.evictions++
 		}
-		if isContested {
-			c.contestedWrites[t.resource]++
-		}
 	})
-	if isStamped {
-		return sendStamped(next, r)
+	if t.resource == secrets {
+		w.noteNewPasswords()
 	}
-	return next.RoundTrip(r)
+	w.observer.noteChange()
+	return response, err
+}
+
+// isStamped reports whether the webhook changes a write.
+func (n *network) isStamped(r *http.Request) bool {
+	t, subresource := targetOf(r)
+	return t.resource == n.world.stamped && subresource == "" && r.Method != http.MethodDelete
+}
+
+func (n *network) failNextWrite(r resource) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.failing[r] = true
+}
+
+// takeFailure returns true once after failNextWrite.
+func (n *network) takeFailure(r resource) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	fails := n.failing[r]
+	delete(n.failing, r)
+	return fails
 }
 
 func (n *network) noteOtherWriter(r resource, name string) {

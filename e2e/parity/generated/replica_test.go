@@ -46,6 +46,7 @@ func (w *world) launch(ctx context.Context) {
 			}
 			return w.network.intercept(next, request)
 		}))
+	config.Wrap(flaky.Intercept(w.network.measureWait))
 	run := must.Get(w.newProcess(config))
 
 	w.running.Go(func() {

@@ -66,6 +66,9 @@ func (d description) simplifications() (simpler []description) {
 			})
 		}
 	}
+	if d.timeout > 0 {
+		add(func(c *description) { c.timeout = 0 })
+	}
 	if d.listDelay > 0 {
 		add(func(c *description) { c.listDelay = 0 })
 	}
@@ -90,6 +93,7 @@ func TestShrink_keepsOnlyWhatAFailureNeeds(t *testing.T) {
 		steps:      []step{{action: getTask}, {action: listTasks}, {action: work, period: time.Second}},
 		statusVerb: byPatch,
 		traits:     []trait{oneWorker, reportsErrors},
+		timeout:    time.Second,
 		tasks:      8,
 		lags:       map[resource]time.Duration{tasks: time.Second, pods: time.Second},
 		listDelay:  time.Second,

@@ -2,8 +2,11 @@ package generated
 
 import (
 	"context"
+	"errors"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -37,23 +40,22 @@ func (w *world) newHarkProcess(config *rest.Config) (process, error) {
 }
 
 func (w *world) harkOptions(api client.Client) hark.Options[Task] {
-	o := hark.Options[Task]{Workers: w.workers(), Watches: w.harkWatches()}
+	o := hark.Options[Task]{Workers: w.workers(), Timeout: w.timeout, Watches: w.harkWatches()}
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
 		if !w.admitReconcile() || task == nil {
 			return hark.Result{}, nil
 		}
-		after, err := w.reconcile(ctx, harkLibrary{c}, api, task)
+		after, err := w.reconcile(ctx, harkLibrary{w, c}, api, task)
 		return hark.Result{RequeueAfter: after}, err
 	}
 
 	if w.has(hasFinalizer) {
 		o.Finalizer.Name = finalizerName
 		o.Finalizer.Cleanup = func(
-			_ context.Context, _ *hark.Cache, _ hark.Key, task *Task,
+			ctx context.Context, c *hark.Cache, _ hark.Key, task *Task,
 		) (hark.Result, error) {
 			w.admitReconcile()
-			w.cloud.delete(task)
-			return hark.Result{}, nil
+			return hark.Result{}, w.cleanUp(ctx, harkLibrary{w, c}, task)
 		}
 	}
 	if w.has(filtersTasks) {
@@ -73,13 +75,13 @@ func (d description) harkWatches() (watches []hark.Watch) {
 		watches = append(watches, d.ownsChildren[corev1.Pod]()...)
 	}
 
-	if d.does(keepSecret) {
-		watches = append(watches, hark.Owns[corev1.Secret]())
+	if d.ownsSecrets() {
+		watches = append(watches, d.withAdoption(hark.Owns[corev1.Secret]()))
 	}
 	switch {
 	case d.readsShared() && d.has(tracksSecret):
 		watches = append(watches, hark.Reads[corev1.Secret]())
-	case d.readsShared() && !d.does(keepSecret):
+	case d.readsShared() && !d.ownsSecrets():
 		// A kind can be read only if it is watched.
 		watches = append(watches, hark.Reads(func(_, _ *corev1.Secret) bool { return false }))
 	}
@@ -101,6 +103,10 @@ func (d description) ownsChildren[T any]() []hark.Watch {
 			return d.passesChildFilter(any(old).(client.Object), any(new).(client.Object))
 		})
 	}
+	owns = d.withAdoption(owns)
+	if _, isConfigMap := any(new(T)).(*corev1.ConfigMap); isConfigMap && d.isSetDetached() {
+		owns = owns.Detached()
+	}
 
 	switch {
 	case d.has(oneSelector):
@@ -114,8 +120,18 @@ func (d description) ownsChildren[T any]() []hark.Watch {
 	return []hark.Watch{owns}
 }
 
+func (d description) withAdoption(owns hark.Watch) hark.Watch {
+	if d.has(adopts) {
+		return owns.Adopt(ownerLabel)
+	}
+	return owns
+}
+
 // harkLibrary is the library of one reconcile on hark.Manager.
-type harkLibrary struct{ cache *hark.Cache }
+type harkLibrary struct {
+	world *world
+	cache *hark.Cache
+}
 
 func (l harkLibrary) get(ctx context.Context, name string, into client.Object) error {
 	return l.cache.Get(ctx, hark.Key{Namespace: namespace, Name: name}, into)
@@ -128,8 +144,38 @@ func (l harkLibrary) list(ctx context.Context, owner string, into client.ObjectL
 func (l harkLibrary) apply(
 	ctx context.Context, _ *Task, child *applycorev1.ConfigMapApplyConfiguration,
 ) error {
-	_, err := hark.Apply[corev1.ConfigMap](ctx, l.cache, child)
+	return l.applyAndCount[corev1.ConfigMap](ctx, target{configMaps, *child.Name}, child)
+}
+
+// applyAndCount calls hark.Apply, and counts a conflict that another writer has caused.
+func (l harkLibrary) applyAndCount[T any](ctx context.Context, t target, child runtime.ApplyConfiguration) error {
+	_, err := hark.Apply[T](inWrite(ctx), l.cache, child)
+	if apierrors.IsConflict(err) && l.world.network.mayLackOtherWrite(t) {
+		l.world.count(func(c *counts) {
+			c.outdatedApplies++
+			c.lagOfOutdated = max(c.lagOfOutdated, l.world.longestLag(t.resource))
+		})
+	}
 	return err
+}
+
+func (l harkLibrary) prune(ctx context.Context, task *Task, keep ...string) error {
+	selector := hark.ControlledBy(task)
+	if l.world.does(keepChild) {
+		selector = hark.MatchingLabels(map[string]string{partLabel: setPart})
+	}
+	return hark.Prune[corev1.ConfigMap](inWrite(ctx), l.cache, selector, keep...)
+}
+
+func (l harkLibrary) keepPassword(ctx context.Context, task *Task) error {
+	old := &corev1.Secret{}
+	if err := l.get(ctx, passwordName(task), old); client.IgnoreNotFound(err) != nil {
+		return err
+	}
+	secret := applycorev1.Secret(passwordName(task), namespace).
+		WithLabels(partLabels(task, passwordPart)).
+		WithData(carryPasswordOver(task, old.Data))
+	return l.applyAndCount[corev1.Secret](ctx, target{secrets, *secret.Name}, secret)
 }
 
 func (l harkLibrary) updateStatus(ctx context.Context, task *Task) error {
@@ -137,3 +183,5 @@ func (l harkLibrary) updateStatus(ctx context.Context, task *Task) error {
 }
 
 func (harkLibrary) permanent(err error) error { return hark.Permanent(err) }
+
+func (harkLibrary) joinErrors(ofStep, ofReport error) error { return errors.Join(ofStep, ofReport) }

@@ -1,13 +1,17 @@
 package generated
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
@@ -45,7 +49,7 @@ func (w *world) newRuntimeProcess(config *rest.Config) (process, error) {
 	}
 
 	b := w.newBuilder(manager)
-	var reconciler reconcile.Reconciler = runtimeReconciler{w, runtimeLibrary{manager.GetClient()}, api}
+	var reconciler reconcile.Reconciler = runtimeReconciler{w, runtimeLibrary{w.description, manager.GetClient()}, api}
 	if w.adapterHas(adapterWrap) {
 		options := harkctrl.WrapOptions{For: &Task{}}
 		if w.readsShared() && w.has(tracksSecret) {
@@ -120,7 +124,11 @@ func (w *world) newRuntimeManager(config *rest.Config) (ctrl.Manager, error) {
 
 // newBuilder returns a builder with the watches of the program.
 func (w *world) newBuilder(manager ctrl.Manager) *builder.Builder {
-	options := controller.Options{MaxConcurrentReconciles: w.workers(), SkipNameValidation: new(true)}
+	options := controller.Options{
+		MaxConcurrentReconciles: w.workers(),
+		ReconciliationTimeout:   w.timeout,
+		SkipNameValidation:      new(true),
+	}
 	if w.adapterHas(adapterQueue) {
 		options.NewQueue = harkctrl.NewQueue
 	}
@@ -132,11 +140,14 @@ func (w *world) newBuilder(manager ctrl.Manager) *builder.Builder {
 		b.For(&Task{})
 	}
 	for _, r := range []resource{configMaps, pods} {
-		if w.watches(r) {
+		switch {
+		case r == configMaps && w.isSetDetached():
+			b.Watches(r.newObject(), enqueueByOwnerLabel, updatesIf(w.passesChildFilter))
+		case w.watches(r):
 			b.Owns(r.newObject(), updatesIf(w.passesChildFilter))
 		}
 	}
-	if w.does(keepSecret) {
+	if w.ownsSecrets() {
 		b.Owns(&corev1.Secret{})
 	}
 
@@ -156,6 +167,11 @@ func updatesIf(passes func(old, new client.Object) bool) builder.Predicates {
 		UpdateFunc: func(e ctrlevent.UpdateEvent) bool { return passes(e.ObjectOld, e.ObjectNew) },
 	})
 }
+
+var enqueueByOwnerLabel = handler.EnqueueRequestsFromMapFunc(
+	func(_ context.Context, child client.Object) []ctrl.Request {
+		return []ctrl.Request{{NamespacedName: keyOf(child.GetLabels()[ownerLabel])}}
+	})
 
 func enqueueAllTasks(reader client.Reader) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []ctrl.Request {
@@ -190,7 +206,9 @@ func (r runtimeReconciler) Reconcile(ctx context.Context, request ctrl.Request) 
 	}
 
 	if task.DeletionTimestamp != nil {
-		r.world.cloud.delete(task)
+		if err := r.world.cleanUp(ctx, r.library, task); err != nil {
+			return ctrl.Result{}, err
+		}
 		controllerutil.RemoveFinalizer(task, finalizerName)
 		return ctrl.Result{}, client.IgnoreNotFound(r.api.Update(ctx, task))
 	}
@@ -205,7 +223,10 @@ func (r runtimeReconciler) Reconcile(ctx context.Context, request ctrl.Request) 
 }
 
 // runtimeLibrary is the library of controller-runtime.
-type runtimeLibrary struct{ client client.Client }
+type runtimeLibrary struct {
+	description
+	client client.Client
+}
 
 func (l runtimeLibrary) get(ctx context.Context, name string, into client.Object) error {
 	return l.client.Get(ctx, keyOf(name), into)
@@ -222,10 +243,41 @@ func (l runtimeLibrary) apply(
 	if err := l.get(ctx, *child.Name, cached); client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	if maps.Equal(cached.Data, child.Data) && maps.Equal(cached.Labels, child.Labels) {
+	hasOwner := l.isSetDetached() || metav1.IsControlledBy(cached, task)
+	if hasOwner && maps.Equal(cached.Data, child.Data) && maps.Equal(cached.Labels, child.Labels) {
 		return nil
 	}
-	return applyChild(ctx, l.client, task, child)
+
+	if !l.isSetDetached() {
+		child = controlledBy(task, child)
+	}
+	return applyChild(ctx, l.client, child)
+}
+
+func (l runtimeLibrary) prune(ctx context.Context, task *Task, keep ...string) error {
+	var children corev1.ConfigMapList
+	if err := l.list(ctx, task.Name, &children); err != nil {
+		return err
+	}
+
+	var errs []error
+	for _, child := range children.Items {
+		if l.isInSet(&child, task) && !slices.Contains(keep, child.Name) {
+			err := l.client.Delete(ctx, &child, client.Preconditions{UID: &child.UID})
+			errs = append(errs, client.IgnoreNotFound(err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (l runtimeLibrary) keepPassword(ctx context.Context, task *Task) error {
+	secret := &corev1.Secret{Namespace: namespace, Name: passwordName(task)}
+	_, err := controllerutil.CreateOrUpdate(ctx, l.client, secret, func() error {
+		secret.Labels = partLabels(task, passwordPart)
+		secret.Data = carryPasswordOver(task, secret.Data)
+		return controllerutil.SetControllerReference(task, secret, scheme)
+	})
+	return err
 }
 
 func (l runtimeLibrary) updateStatus(ctx context.Context, task *Task) error {
@@ -233,3 +285,7 @@ func (l runtimeLibrary) updateStatus(ctx context.Context, task *Task) error {
 }
 
 func (runtimeLibrary) permanent(err error) error { return reconcile.TerminalError(err) }
+
+// joinErrors leaves the step's error out after a failed report, because one terminal
+// error among several prevents a retry.
+func (runtimeLibrary) joinErrors(ofStep, ofReport error) error { return cmp.Or(ofReport, ofStep) }

@@ -47,11 +47,22 @@ func (d description) workers() int {
 
 // passesChildFilter reports whether the update of a child reconciles its Task.
 func (d description) passesChildFilter(old, new client.Object) bool {
-	if !d.has(filtersChildren) || !maps.Equal(old.GetLabels(), new.GetLabels()) {
+	hasMoved := !maps.Equal(old.GetLabels(), new.GetLabels()) ||
+		len(old.GetOwnerReferences()) != len(new.GetOwnerReferences())
+	if !d.has(filtersChildren) || hasMoved {
 		return true
 	}
 	child, isConfigMap := new.(*corev1.ConfigMap)
 	return isConfigMap && !maps.Equal(child.Data, old.(*corev1.ConfigMap).Data)
+}
+
+// cleanUp is what the finalizer does.
+func (w *world) cleanUp(ctx context.Context, l library, task *Task) error {
+	w.cloud.delete(task)
+	if w.prunesInCleanup() {
+		return l.prune(ctx, task)
+	}
+	return nil
 }
 
 func newAPIClient(config *rest.Config) (client.Client, error) {

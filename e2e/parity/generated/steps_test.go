@@ -28,8 +28,16 @@ type library interface {
 
 	// apply applies a child of the Task, unless the cache shows it as it should be.
 	apply(ctx context.Context, task *Task, child *applycorev1.ConfigMapApplyConfiguration) error
+	// prune deletes the members of the Task's set, except those that it keeps.
+	prune(ctx context.Context, task *Task, keep ...string) error
+	// keepPassword writes the Task's Secret, and generates a password if that has none.
+	keepPassword(ctx context.Context, task *Task) error
 	updateStatus(ctx context.Context, task *Task) error
+
 	permanent(err error) error
+	// joinErrors combines the error of a step with that of reporting it, which may be
+	// nil, so that a failed report is retried.
+	joinErrors(ofStep, ofReport error) error
 }
 
 // reconciliation is one reconcile of a generated program. It is the same on all
@@ -55,13 +63,13 @@ func (w *world) reconcile(
 	w.tracef("reconcile %s at version %s", task.Name, task.ResourceVersion)
 	defer func() {
 		w.tracef("reconciled %s: %v, %v", task.Name, requeueAfter, err)
-		w.noteResult(task, err)
+		w.noteResult(ctx, task, err)
 	}()
 
 	if err := r.doSteps(ctx); err != nil {
 		if w.has(reportsErrors) {
 			r.status.Error = err.Error()
-			err = errors.Join(err, r.writeStatus(ctx, w.statusVerb))
+			err = l.joinErrors(err, r.writeStatus(ctx, w.statusVerb))
 		}
 		return 0, err
 	}
@@ -105,6 +113,10 @@ func (r *reconciliation) do(ctx context.Context, s step) error {
 		return r.keepChild(ctx, s)
 	case keepSecret:
 		return r.keepSecret(ctx)
+	case keepPassword:
+		return r.keepPassword(ctx, r.task)
+	case keepSet:
+		return r.keepSet(ctx, s)
 	case keepPods:
 		return r.keepPods(ctx, s)
 	case annotateTask:
@@ -177,7 +189,7 @@ func (r *reconciliation) keepChild(ctx context.Context, s step) error {
 	config := applycorev1.ConfigMap(want.Name, namespace).WithLabels(want.Labels).WithData(want.Data)
 	switch s.manner {
 	case everyTime:
-		return applyChild(ctx, r.api, r.task, config)
+		return applyChild(ctx, r.api, controlledBy(r.task, config))
 	case ifCacheDiffers:
 		return r.apply(ctx, r.task, config)
 	}
@@ -202,13 +214,15 @@ func (r *reconciliation) keepChild(ctx context.Context, s step) error {
 	return r.change(ctx, s.verb, child, func() { child.Data = want.Data })
 }
 
-// applyChild sends a server-side apply.
-func applyChild(
-	ctx context.Context, api client.Client, task *Task, child *applycorev1.ConfigMapApplyConfiguration,
-) error {
-	child.WithOwnerReferences(applymetav1.OwnerReference().
+// controlledBy adds an owner reference to a configuration, and returns that.
+func controlledBy(task *Task, child *applycorev1.ConfigMapApplyConfiguration) *applycorev1.ConfigMapApplyConfiguration {
+	return child.WithOwnerReferences(applymetav1.OwnerReference().
 		WithAPIVersion(taskKind.GroupVersion().String()).WithKind(taskKind.Kind).
 		WithName(task.Name).WithUID(task.UID).WithController(true))
+}
+
+// applyChild sends a server-side apply.
+func applyChild(ctx context.Context, api client.Client, child *applycorev1.ConfigMapApplyConfiguration) error {
 	return api.Apply(ctx, child, client.FieldOwner(fieldManager), client.ForceOwnership)
 }
 
@@ -286,7 +300,9 @@ func (r *reconciliation) annotateTask(ctx context.Context, s step) error {
 }
 
 func (r *reconciliation) writeStatus(ctx context.Context, v verb) error {
-	if r.status == r.task.Status && !r.has(alwaysWrites) {
+	// A program on hark.Manager leaves the comparison to hark.UpdateStatus.
+	compares := !r.has(alwaysWrites) && (v != byUpdate || r.side != managerSide)
+	if compares && r.status == r.task.Status {
 		return nil
 	}
 	return r.refresh(func(task *Task) error {

@@ -94,6 +94,8 @@ const (
 	// tierLabel is what selectors test. Its value is "a" or "b" on each object
 	// that is selected.
 	tierLabel = "tier"
+	// partLabel is setPart or passwordPart on the children of these two steps.
+	partLabel = "part"
 )
 
 var (
@@ -130,6 +132,13 @@ func labelled(name, owner string) metav1.ObjectMeta {
 		Name:      name,
 		Labels:    map[string]string{ownerLabel: owner, tierLabel: "a"},
 	}
+}
+
+// partLabels returns the labels of a Task's password, or of the members of its set.
+func partLabels(task *Task, part string) map[string]string {
+	labels := labelled("", task.Name).Labels
+	labels[partLabel] = part
+	return labels
 }
 
 // childOf returns the metadata of an object that a Task controls.

@@ -48,7 +48,7 @@ func sendStamped(next http.RoundTripper, r *http.Request) (*http.Response, error
 // body of an apply would belong to the applier, unlike that of a webhook.
 func sendAndStamp(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 	first, err := next.RoundTrip(r)
-	if err != nil || first.StatusCode >= http.StatusMultipleChoices {
+	if err != nil || !isSuccess(first) {
 		return first, err
 	}
 	_, _ = io.Copy(io.Discard, first.Body)

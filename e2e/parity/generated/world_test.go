@@ -16,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/gocampus/hark"
@@ -58,13 +59,21 @@ type trial struct {
 // counts are what a program has done in a run.
 type counts struct {
 	reconciles, writes int
+	needlessWrites     int // those that have succeeded without changing anything
 
 	// The others explain a failure, or size an allowance.
 	refusedReads int // reconciles that ended with hark.ErrNotSynced
 	evictions    int
-	// contestedWrites has the writes to objects with another writer's change that
-	// the watch had not delivered.
-	contestedWrites map[resource]int
+	// waitsForOthers is the time for which the library has held responses back that
+	// showed another writer's change.
+	waitsForOthers time.Duration
+	// outdatedApplies are the conflicts of hark.Apply for children that somebody else
+	// has changed, and lagOfOutdated is the longest lag of their kinds.
+	outdatedApplies int
+	lagOfOutdated   time.Duration
+	// slowListsOfWrites is the time that slow or throttled lists have cost hark.Apply
+	// and hark.Prune.
+	slowListsOfWrites time.Duration
 }
 
 // outcome is the result of a trial.
@@ -102,6 +111,8 @@ type world struct {
 	mu       sync.Mutex
 	counts   counts
 	replicas []*replica
+	// passwords has the password that each Secret must keep.
+	passwords map[types.UID]string
 }
 
 // run plays the trial in virtual time.
@@ -121,8 +132,7 @@ func (tr trial) run(t *testing.T) (result outcome) {
 }
 
 func newWorld(t *testing.T, tr trial, abort context.CancelFunc) *world {
-	w := &world{trial: tr, t: t, began: time.Now(), abort: abort}
-	w.counts.contestedWrites = map[resource]int{}
+	w := &world{trial: tr, t: t, began: time.Now(), abort: abort, passwords: map[types.UID]string{}}
 	w.observer = newObserver(w.readState)
 	w.cloud = newCloud(w.observer.noteChange)
 	w.network = newNetwork(w)
@@ -206,10 +216,7 @@ func (w *world) count(change func(*counts)) counts {
 	if max(w.counts.reconciles, w.counts.writes) > w.budget {
 		w.abort()
 	}
-
-	copied := w.counts
-	copied.contestedWrites = maps.Clone(copied.contestedWrites)
-	return copied
+	return w.counts
 }
 
 // admitReconcile counts a reconcile, and returns false if the budget is used up.
@@ -219,7 +226,7 @@ func (w *world) admitReconcile() bool {
 
 // noteResult takes the error of a reconcile. It fails the test for an error that
 // no condition explains, because a program that fails on all sides would pass.
-func (w *world) noteResult(task *Task, err error) {
+func (w *world) noteResult(ctx context.Context, task *Task, err error) {
 	is := func(target error) bool { return errors.Is(err, target) }
 	switch {
 	case is(hark.ErrNotSynced):
@@ -227,7 +234,8 @@ func (w *world) noteResult(task *Task, err error) {
 	case apierrors.IsConflict(err):
 		w.observer.noteConflict(task.Name)
 	case err == nil, apierrors.IsNotFound(err), apierrors.IsAlreadyExists(err):
-	case is(errBroken), is(errUnavailable), is(context.Canceled), is(syscall.ECONNREFUSED):
+	case is(errBroken), is(errUnavailable), is(syscall.ECONNREFUSED), ctx.Err() != nil:
+	case apierrors.IsInternalError(err) && w.meets(failWrite):
 	default:
 		w.unexpected.Do(func() { w.t.Errorf("unexpected error on %s: %v\n%s", w.side, err, w.description) })
 	}
