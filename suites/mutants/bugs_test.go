@@ -24,7 +24,8 @@ func TestBugs_applyToExactlyOnePlace(t *testing.T) {
 		}
 	}
 	tables := []iter.Seq[string]{
-		maps.Keys(beyondSimulation), maps.Keys(oracleRules), maps.Keys(outageCells), slices.Values(unlikeStock),
+		maps.Keys(beyondSimulation), maps.Keys(oracleRules), maps.Keys(outageCells),
+		slices.Values(unlikeStock), slices.Values(worseThanPeer),
 	}
 	for _, table := range tables {
 		for name := range table {

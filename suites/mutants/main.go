@@ -18,6 +18,8 @@
 // The source files stay unchanged: go's flag -overlay replaces them. Each test
 // program is compiled once with all bugs, and an environment variable switches
 // one bug on (see overlay.go). A test program stops at its first failure.
+// The test or seed that has caught a bug is tried first in the next run (see
+// hints.go).
 //
 // A broken or flaky test must not be credited with a bug. So a failure counts
 // only if the same test or seed passes without the bug, and a test other than a
@@ -30,6 +32,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 )
 
 // minSimulated is the percentage of all bugs that the simulations must catch
@@ -95,6 +98,7 @@ func run(names []string) error {
 // how many of those by a simulation.
 func tryBugs(t *tester, chosen []bug) (caught, simulated int, err error) {
 	for _, b := range chosen {
+		start := time.Now()
 		failedSuite, failure, err := t.trySuites(b)
 		if err != nil {
 			return 0, 0, err
@@ -112,7 +116,7 @@ func tryBugs(t *tester, chosen []bug) (caught, simulated int, err error) {
 			caught++
 			verdict = fmt.Sprintf("tests       ./%s: %s", failedSuite.dir, failure)
 		}
-		fmt.Printf("%-30s %-11s %s\n", b.name, b.area(), verdict)
+		fmt.Printf("%-30s %-11s %4.0f s  %s\n", b.name, b.area(), time.Since(start).Seconds(), verdict)
 	}
 	return caught, simulated, nil
 }

@@ -39,6 +39,9 @@ const (
 	dropInSeeds     = 500
 )
 
+// generated is the package that runs generated programs beside controller-runtime.
+const generated = "e2e/parity/generated"
+
 // controllerSuites are the ordinary tests that run whole controllers. So they
 // can catch a bug in any package that a controller uses, not only in their own.
 var controllerSuites = []suite{
@@ -84,6 +87,11 @@ func (b bug) suites() []suite {
 		}}
 	}
 
+	// It has to catch these within the seeds of "make parity", so it gets no further ones.
+	if slices.Contains(worseThanPeer, b.name) {
+		return []suite{{dir: generated, tests: "^TestGeneratedPrograms$", simulation: true}}
+	}
+
 	if cell, isForOutages := outageCells[b.name]; isForOutages {
 		return []suite{{dir: "controllerruntime/internal/outage", tests: "^TestOutages$/" + cell}}
 	}
@@ -118,7 +126,7 @@ func appendMissing(suites, more []suite) []suite {
 var (
 	// failedTest finds the name of a top-level test.
 	failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\S+)`)
-	// failedSeed finds a subtest of suites/simulation, which is named by its seed.
+	// failedSeed finds a subtest of a simulation, which is named by its seed.
 	failedSeed = regexp.MustCompile(`--- FAIL: \w+(/seed=\d+) `)
 	// drawnSeed finds the random seed that randtest.Seed has logged.
 	drawnSeed = regexp.MustCompile(`to repeat: HARK_SEED=(\d+)`)
@@ -131,7 +139,7 @@ func (s suite) narrowTo(output []byte) suite {
 	if match := failedTest.FindSubmatch(output); match != nil && !namesSubtest {
 		s.tests = "^" + string(match[1]) + "$"
 	}
-	if match := failedSeed.FindSubmatch(output); match != nil && s.seeds > 0 {
+	if match := failedSeed.FindSubmatch(output); match != nil && s.simulation && !namesSubtest {
 		s.tests += string(match[1]) + "$"
 	}
 
@@ -148,8 +156,13 @@ func (s suite) narrowTo(output []byte) suite {
 func (s suite) args() []string {
 	timeout := "3m" // a bug can make a test hang
 	args := []string{"-test.failfast", "-test.run=" + s.tests}
-	if s.seeds > 0 {
+	if s.simulation {
 		timeout = "10m"
+	}
+	if s.dir == generated {
+		args = append(args, "-test.cpu=1", "-shrink=0") // as in the Makefile, but only for the verdict
+	}
+	if s.seeds > 0 {
 		args = append(args, fmt.Sprint("-seeds=", s.seeds))
 	}
 	if s.rule != "" {
@@ -168,6 +181,7 @@ type tester struct {
 	programs map[string]string
 	// passedWithoutBug has the suites that verifyPassesWithoutBug need not run again.
 	passedWithoutBug map[suite]bool
+	hints            hints
 }
 
 func newTester(dir, overlay string) *tester {
@@ -176,13 +190,14 @@ func newTester(dir, overlay string) *tester {
 		overlay:          overlay,
 		programs:         map[string]string{},
 		passedWithoutBug: map[suite]bool{},
+		hints:            readHints(hintsFile),
 	}
 }
 
 // trySuites returns the first suite that catches a bug, and a short text about
 // its failure. The text is empty if no suite does.
 func (t *tester) trySuites(b bug) (suite, string, error) {
-	for _, s := range b.suites() {
+	for _, s := range t.hints.insertInto(b.suites(), b) {
 		if failure, err := t.try(s, b); err != nil || failure != "" {
 			return s, failure, err
 		}
@@ -226,7 +241,8 @@ func (t *tester) try(s suite, b bug) (failure string, err error) {
 	if err := t.verifyPassesWithoutBug(s); err != nil {
 		return "", err
 	}
-	return summarize(output), nil
+	t.hints.remember(b, s)
+	return summarize(output), t.hints.write(hintsFile)
 }
 
 // verifyPassesWithoutBug runs a suite with all bugs switched off, unless it has
@@ -291,10 +307,11 @@ func (t *tester) build(dir string) (string, error) {
 }
 
 // summaries match the lines that say most about a failure, the best first. The
-// first two are printed by suites/simulation and by harkctrl's oracle.
+// first three are printed by suites/simulation, harkctrl's oracle and generated.
 var summaries = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^ *\d+ seeds: (.*)`),
 	regexp.MustCompile(`(broken rule: .*)`),
+	regexp.MustCompile(`is worse than the peer in\s+- ([^;\n]*)`),
 	regexp.MustCompile(`(?m)^((?:panic|fatal error): .{0,80})`),
 	failedTest,
 }
