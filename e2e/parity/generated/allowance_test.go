@@ -72,7 +72,13 @@ var allowances = []allowance{
 		sentence: "waits for up to 40 s, retries sooner after a fault of the network",
 		sides:    harkSides,
 		size: func(d description, _ counts) figures {
-			return delay(min(d.throttledTime(), 40*time.Second))
+			if d.throttledTime() == 0 {
+				return nil
+			}
+
+			// A later start can fall into a time of conflicts that the peer has escaped. The
+			// backoff after them can be as long again.
+			return delay(min(d.throttledTime(), 40*time.Second) + 2*d.conflictTime())
 		},
 	},
 	{
@@ -125,6 +131,17 @@ func (d description) throttledTime() (sum time.Duration) {
 	return sum
 }
 
+// conflictTime returns for how long another writer is faster than the watch, so that each
+// write with a cached resourceVersion fails, on all sides.
+func (d description) conflictTime() (sum time.Duration) {
+	for _, e := range d.events {
+		if lag := d.lags[e.resource]; e.what == otherWriter && e.period <= lag {
+			sum += e.lasts + lag
+		}
+	}
+	return sum
+}
+
 // slowLookups returns the cost of reads that wait for the list of one object,
 // while lists are slow. Each wait can refuse a reconcile twice, and a program may
 // write that error into its status, and remove it again.
@@ -152,7 +169,6 @@ func (d description) outdatedReads(c counts) figures {
 	cost := delay(c.lagOfOutdated)
 	cost[reconciles] = float64(n)
 	cost[writes] = float64(n * (len(d.steps) + 1))
-	cost[needless] = float64(n * len(d.steps))
 	return cost
 }
 

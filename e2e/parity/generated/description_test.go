@@ -198,6 +198,12 @@ func (d description) isSetDetached() bool {
 	return d.has(detachesSet) && d.does(keepSet) && !d.does(keepChild)
 }
 
+// writesBlindly reports whether the program sends writes that it knows may change nothing.
+func (d description) writesBlindly() bool {
+	appliesBlindly := func(s step) bool { return s.verb == byApply && s.manner == everyTime }
+	return d.has(alwaysWrites) || slices.ContainsFunc(d.steps, appliesBlindly)
+}
+
 func (d description) hasStandby() bool { return d.meets(failover, crash) }
 
 // period returns the shortest period of a poll, a heartbeat or a stamp, or 0 if the

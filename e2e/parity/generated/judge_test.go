@@ -85,7 +85,14 @@ func compare(d description, on side, hark outcome, peer figures) violations {
 	peer = maps.Clone(peer)
 	peer[timeIdle] = max(peer[timeIdle], d.period().Seconds())
 
-	for r, value := range hark.figures() {
+	// If a program asks for needless writes, a fresher cache turns its conflicts into more
+	// of them. The limit for all writes covers both.
+	measured := hark.figures()
+	if d.writesBlindly() {
+		delete(measured, needless)
+	}
+
+	for r, value := range measured {
 		limit := factor*peer[r] + d.margin()[r]
 		var granted []string
 		for _, a := range allowances {
