@@ -35,6 +35,7 @@ type suite struct {
 
 // A random test stops at its first failure, so most bugs need only a few of these seeds.
 const (
+	quickSeeds      = 400
 	simulationSeeds = 2000
 	dropInSeeds     = 500
 )
@@ -108,7 +109,20 @@ func (b bug) suites() []suite {
 		own,
 		{dir: "e2e/forms"},
 	}
-	return appendMissing(suites, controllerSuites)
+	suites = appendMissing(suites, controllerSuites)
+	if b.concernsChildren() {
+		return suites
+	}
+
+	// The simulation of children comes first in its package, and would take longer to miss
+	// this bug than that of the controller takes to catch it.
+	quick := suite{dir: "suites/simulation", tests: "^TestController_keepsItsGuarantees$", simulation: true, seeds: quickSeeds}
+	return append([]suite{quick}, suites...)
+}
+
+// concernsChildren reports whether the bug is in the code of Apply or Prune.
+func (b bug) concernsChildren() bool {
+	return b.area() == "apply" || b.area() == "manager" && slices.Contains([]string{"write.go", "prune.go", "seen.go"}, path.Base(b.file))
 }
 
 // appendMissing appends each element of more to suites, unless it is there
