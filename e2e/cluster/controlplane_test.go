@@ -212,8 +212,8 @@ func serverHasPinnedVersion(t *testing.T, _ *Cluster, client *kubernetes.Clients
 		t.Fatal(err)
 	}
 	want := BuiltVersions().Kubernetes
-	if got.GitVersion != want || got.Major+"."+got.Minor != "1.37" {
-		t.Errorf("got %s (%s.%s); want %s (1.37)", got.GitVersion, got.Major, got.Minor, want)
+	if got.GitVersion != want || got.Major+"."+got.Minor != "1.38" {
+		t.Errorf("got %s (%s.%s); want %s (1.38)", got.GitVersion, got.Major, got.Minor, want)
 	}
 }
 

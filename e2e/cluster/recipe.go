@@ -25,7 +25,7 @@ var recipes embed.FS
 
 // Versions lists the releases from which the control plane is built.
 type Versions struct {
-	Kubernetes string // k8s.io/kubernetes, such as "v1.37.3"
+	Kubernetes string // k8s.io/kubernetes, such as "v1.38.0"
 	Etcd       string // go.etcd.io/etcd/server/v3
 	Kwok       string // sigs.k8s.io/kwok
 }

@@ -93,7 +93,7 @@ func TestRecipe_pinsWhatItRequires(t *testing.T) {
 }
 
 func TestBuiltVersions(t *testing.T) {
-	want := Versions{Kubernetes: "v1.37.3", Etcd: "v3.7.5", Kwok: "v0.8.0"}
+	want := Versions{Kubernetes: "v1.38.0", Etcd: "v3.7.5", Kwok: "v0.8.0"}
 	if got := BuiltVersions(); got != want {
 		t.Errorf("got %+v; want %+v", got, want)
 	}
@@ -102,8 +102,8 @@ func TestBuiltVersions(t *testing.T) {
 func TestBuildArgs_setTheVersionOfKubernetes(t *testing.T) {
 	want := []string{
 		"build", "-v", "-buildvcs=false",
-		"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v1.37.3" +
-			" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37" +
+		"-ldflags=-s -w -X k8s.io/component-base/version.gitVersion=v1.38.0" +
+			" -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=38" +
 			" -X k8s.io/component-base/version.gitTreeState=clean",
 		"-o", "/out", "k8s.io/kubernetes/cmd/kube-scheduler",
 	}
