@@ -5,8 +5,8 @@ go 1.27.0
 replace github.com/gocampus/hark => ../
 
 require (
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/go-logr/logr v1.4.4
 	github.com/gocampus/hark v0.0.0
 	github.com/gocampus/hark/controllerruntime v0.0.0
