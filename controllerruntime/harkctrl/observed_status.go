@@ -56,6 +56,7 @@ func (o *observedController) Status() telemetry.Status {
 	s := telemetry.Status{
 		Name:         o.wrapper.options.Name,
 		Kind:         *o.kind(),
+		Stopping:     chans.IsClosed(o.wrapper.stopped),
 		ForeignQueue: true, // controller-runtime fills the queue and runs the workers
 		Workers:      detected.Workers,
 		AllBusySince: detected.AllBusySince,
@@ -203,13 +204,14 @@ func (o *observedController) Keys() (keys []telemetry.KeyStatus) {
 	if o.versions == nil {
 		return keys
 	}
+	isStopping := chans.IsClosed(o.wrapper.stopped)
 	for k := range o.Objects {
 		// Outdated means that an object has changed since its last reconcile, and
 		// is waiting for the next. If its key cannot be in the queue, a predicate
 		// has dropped the change, as is common for writes of the status, and
-		// nothing is due.
+		// nothing is due. But a queue that has been shut down drops keys too.
 		state := o.versions.State(k)
-		isDropped := state == telemetry.Outdated && !mayBeQueued
+		isDropped := state == telemetry.Outdated && !mayBeQueued && !isStopping
 		if !isDropped {
 			add(k, telemetry.KeyStatus{State: state})
 		}

@@ -34,6 +34,13 @@ func (c *Controller) WorksOn(k Key) bool {
 	return c.scheduler.statusOf(c.scheduler.shardOf(k)).hasOpened
 }
 
+// AcceptsWork is like WorksOn, but is false once the term is closing, when a key that
+// is queued need not run any more.
+func (c *Controller) AcceptsWork(k Key) bool {
+	term := c.scheduler.statusOf(c.scheduler.shardOf(k))
+	return term.hasOpened && !term.isClosing
+}
+
 // DetectFight counts a change that concerns a key, and calls Options.OnFight if
 // the change makes a fight certain. author says whether the key has made the
 // change itself. The caller must hold no lock.

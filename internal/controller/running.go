@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/gocampus/hark/internal/controller/keystate"
@@ -22,11 +23,34 @@ func (s *scheduler) addRunning(r *Reconcile) *Term {
 		t.deferKey(r.Key, workqueue.AddOptions{Class: r.Class, Lane: r.Lane})
 	}
 	if t == nil || !t.admits(r.Key) {
+		s.noteUnfinished(r)
 		return nil
 	}
+	delete(s.unfinished, r.Key)
 	r.history = s.keys.Begin(r.Key, r, time.Now())
 	r.Waits = r.history.Waits
 	return t
+}
+
+// noteUnfinished is called for a reconcile that may not start. The queue then
+// forgets the key and its failures, so that observers would take it for done. It
+// needs no record if it runs when its term opens, or is another process's by now.
+// The caller holds mu.
+func (s *scheduler) noteUnfinished(r *Reconcile) {
+	t := s.termOf(r.Key)
+	isClosing := t != nil && t.state == closing
+	onlyTermHasEnded := t == nil && s.options.Replicas == nil
+	if isClosing || onlyTermHasEnded {
+		// A key that is turned away again has lost its tries the first time.
+		s.unfinished[r.Key] = max(s.unfinished[r.Key], r.Tries-1)
+	}
+}
+
+// unfinishedKeys returns a copy of s.unfinished.
+func (s *scheduler) unfinishedKeys() map[Key]int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.unfinished)
 }
 
 // removeRunning undoes addRunning, and records what the key needs for its next

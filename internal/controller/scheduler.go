@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +35,10 @@ type scheduler struct {
 	keys        *keystate.Table[*Reconcile, *addedSource]
 	terms       []*Term     // by shard; nil while this process stands by
 	termChanged []time.Time // by shard; when its term was last set or cleared
+	// unfinished holds the keys that have left the queue without a reconcile, because
+	// their term was closing, each with the number of its failed tries. It serves
+	// only observers, and is emptied when the keys pass to another process.
+	unfinished map[Key]int
 	// waitsEnd is closed when Run no longer needs the goroutines of addWait. It is nil
 	// before and after Run.
 	waitsEnd <-chan struct{}
@@ -52,6 +57,7 @@ func newScheduler(
 		keys:        keystate.New[*Reconcile, *addedSource](),
 		terms:       make([]*Term, shards),
 		termChanged: make([]time.Time, shards),
+		unfinished:  map[Key]int{},
 	}
 }
 
@@ -68,6 +74,7 @@ func (s *scheduler) forgetLocked(k Key) {
 	if t := s.termOf(k); t != nil {
 		delete(t.deferred, k)
 	}
+	delete(s.unfinished, k)
 	s.keys.Forget(k)
 	s.queue.Remove(k)
 	s.reporter.Forget(k)
@@ -84,7 +91,7 @@ func (s *scheduler) ResetTries(r *Reconcile) {
 // forgetAll forgets the keys for which matches returns true.
 func (s *scheduler) forgetAll(matches func(Key) bool) {
 	s.mu.Lock()
-	keys := s.keys.Keys()
+	keys := slices.AppendSeq(s.keys.Keys(), maps.Keys(s.unfinished))
 	s.mu.Unlock()
 
 	queue := s.queue.Snapshot()

@@ -25,6 +25,7 @@ func (c *Controller) Status() telemetry.Status {
 		Name:         c.options.Name,
 		FieldManager: c.options.FieldManager,
 		Synced:       chans.IsClosed(c.synced),
+		Stopping:     c.isDraining.Load(),
 		Replicas:     c.replicasStatus(),
 		Queue:        c.pool.Queue().Stats(),
 	}
@@ -144,8 +145,8 @@ func markNotWorking(lease *membership.LeaseStatus, term shardStatus) {
 // oldest first.
 func (c *Controller) Parked() []workqueue.Attempt[Key] { return c.pool.Parked() }
 
-// Keys returns the keys of a resource that are queued, delayed, running or
-// parked, or that another process works on. See telemetry.Controller.Keys.
+// Keys returns the keys of a resource that are queued, delayed, running, parked or
+// unfinished, or that another process works on. See telemetry.Controller.Keys.
 func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	// There may be very many, and growing by steps would take most of the time.
 	stats := c.pool.Queue().Stats()
@@ -176,6 +177,12 @@ func (c *Controller) Keys(resource string) []telemetry.KeyStatus {
 	for k, s := range keystatus.All(c.pool) {
 		// A key that is parked during the loop comes again at its end.
 		add(k, s, s.State == telemetry.Parked)
+	}
+
+	// These come after the queue, so that a key that leaves it meanwhile is not missed.
+	for k, tries := range c.scheduler.unfinishedKeys() {
+		s := telemetry.KeyStatus{State: telemetry.Unfinished, Failing: tries > 0, Tries: tries}
+		add(k, s, true /* may be listed */)
 	}
 
 	// With leader election, a key may also belong to another process, or wait for

@@ -33,6 +33,16 @@ type Status struct {
 	// that did not hold up the start, or a kind whose watches have all stopped
 	// following the server, unless the controller may work with a stale cache.
 	Waiting string
+	// Stopping is set once the controller has been asked to stop. Its running
+	// reconciles go on for a while, but the keys in its queue must not be expected
+	// to run.
+	Stopping bool
+
+	// RunsProgram is set if a reconcile runs an external program, as in "hark run".
+	RunsProgram bool
+	// DryRun is set if a reconcile only says what it would do, so that its success
+	// does not mean that any work was done.
+	DryRun bool
 
 	// Informers are the informers that the controller uses. Those of the kind
 	// that it reconciles come first.
@@ -154,6 +164,12 @@ const (
 	Abandoned State = "abandoned"
 	// A Skipped key was never queued, because a filter dropped all its changes.
 	Skipped State = "skipped"
+	// FilterFailed means that the newest change of the object got no reconcile,
+	// because a filter could not judge it. KeyStatus.Error says why.
+	FilterFailed State = "filter-failed"
+	// An Unfinished key has work that this process leaves undone, because it is
+	// stopping or hands its Lease over.
+	Unfinished State = "unfinished"
 	// A key is Elsewhere if this process is not the leader for it.
 	Elsewhere State = "elsewhere"
 
