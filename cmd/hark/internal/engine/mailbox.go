@@ -61,6 +61,10 @@ type instance struct {
 	// selected is set once a change has passed --on and --when.
 	selected bool
 
+	// whenFailure is set if --when could not judge the newest change, until the next
+	// run begins. Only observers see it.
+	whenFailure *whenFailure
+
 	// requeue is set if the program is to run again although causes is empty,
 	// because the last success asked for that with RequeueAfter.
 	requeue bool

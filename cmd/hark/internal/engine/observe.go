@@ -99,6 +99,8 @@ func (e *Engine) Status() telemetry.Status { return observedEngine{engine: e}.St
 func (v observedEngine) Status() telemetry.Status {
 	s := v.engine.core.Status()
 	s.Synced = v.engine.Synced()
+	s.RunsProgram = true
+	s.DryRun = v.engine.options.DryRun
 
 	if v.resource != "" {
 		v.narrowStatus(&s)
@@ -152,6 +154,7 @@ func (v observedEngine) Keys() []telemetry.KeyStatus {
 	for i := range keys {
 		s := &keys[i]
 		listed[s.Key] = true
+		s.Stack = "" // it would only show that the worker waits for the program
 		box := e.mailboxes.At(controller.Key{Resource: v.resource, Key: s.Key})
 
 		// No change can wake a parked key whose object is gone, and its work has left
@@ -197,15 +200,27 @@ func (v observedEngine) appendAbandoned(
 	return keys
 }
 
-// appendFiltered appends the objects of which no change passed --on and --when.
-// It skips the keys in listed. The caller holds Engine.mu.
+// appendFiltered appends the objects of which no change passed --on and --when, and
+// those for which --when has failed. It skips the keys in listed. The caller holds
+// Engine.mu.
 func (v observedEngine) appendFiltered(
 	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
 ) []telemetry.KeyStatus {
 	for k, box := range v.engine.mailboxes.All() {
 		needsEntry := k.Resource == v.resource && !listed[k.Key]
-		isFiltered := box.present != nil && !box.present.selected
-		if needsEntry && isFiltered {
+		if !needsEntry || box.present == nil {
+			continue
+		}
+
+		switch failure := box.present.whenFailure; {
+		case failure != nil:
+			keys = append(keys, telemetry.KeyStatus{
+				Key:   k.Key,
+				State: telemetry.FilterFailed,
+				Since: failure.time,
+				Error: failure.text,
+			})
+		case !box.present.selected:
 			keys = append(keys, telemetry.KeyStatus{Key: k.Key, State: telemetry.Skipped})
 		}
 	}
@@ -243,7 +258,7 @@ func (e *Engine) Requeue(k controller.Key) error {
 	box := e.mailboxes.At(k)
 	cause := report.CauseWithoutObject(telemetry.ReasonProgram)
 	switch {
-	case !e.worksOn(k), !e.core.WorksOn(k):
+	case !e.worksOn(k), !e.core.AcceptsWork(k):
 		// The controller is the first to know that the Lease is lost.
 		return fmt.Errorf("%s: %w", k, controller.ErrNotWorking)
 	case box == nil:

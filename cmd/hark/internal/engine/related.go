@@ -189,15 +189,19 @@ func (e *Engine) postRelated(keys []controller.Key, cause telemetry.Cause) {
 	batch := controller.BatchOf(cause, len(keys))
 	for _, k := range keys {
 		kind, object := e.presentObject(k)
-		if object == nil || !e.causesRun(kind, controller.InitialEvent(object)) {
+		if object == nil {
 			continue
 		}
+		passes, failure := e.causesRun(kind, controller.InitialEvent(object))
 
 		// Options.When has run without the lock, so the object may be gone by now.
 		e.mu.Lock()
 		box := e.mailboxes.At(k)
 		exists := box != nil && box.present.is(object)
-		needsRun := exists && e.worksOn(k) && box.mayHaveMissed(&cause)
+		if exists && failure != nil {
+			box.present.whenFailure = failure
+		}
+		needsRun := passes && exists && e.worksOn(k) && box.mayHaveMissed(&cause)
 		if !needsRun {
 			e.mu.Unlock()
 			continue
