@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -13,11 +14,21 @@ import (
 // dashboard.
 func demo(t *testing.T) (*os.Process, string) {
 	t.Helper()
-	return startTool(t, "demo", "--dash-actions", "--for", "20m")
+	started := startTool(t, "demo", "--dash-actions", "--for", "20m")
+	return started.Process, started.url
 }
 
-// startTool is like demo for any command that prints a dashboard with a token.
-func startTool(t *testing.T, args ...string) (*os.Process, string) {
+// runningTool is a process of the program hark.
+type runningTool struct {
+	*os.Process
+	url string // of its dashboard, with the token
+
+	// output receives all that it has printed after the url, when it has ended.
+	output <-chan string
+}
+
+// startTool starts a command that prints the address of a dashboard with a token.
+func startTool(t *testing.T, args ...string) runningTool {
 	t.Helper()
 	cmd := exec.Command(tool(t), args...)
 
@@ -40,16 +51,20 @@ func startTool(t *testing.T, args ...string) (*os.Process, string) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		if url := address.FindString(lines.Text()); url != "" {
+			output := make(chan string, 1)
 			go func() {
-				for lines.Scan() { // reads on, so that the tool does not block
+				var rest strings.Builder
+				for lines.Scan() {
+					rest.WriteString(lines.Text() + "\n")
 				}
+				output <- rest.String()
 			}()
-			return cmd.Process, url
+			return runningTool{Process: cmd.Process, url: url, output: output}
 		}
 	}
 
 	t.Fatal("the tool prints no address of its dashboard")
-	return nil, ""
+	return runningTool{}
 }
 
 // The dashboard of the demo shows which key failed and why, who changed an

@@ -23,7 +23,7 @@ var views = []struct{ name, hash string }{
 // the right edge of the window.
 const findOverflows = `[...document.querySelectorAll('header, header *, main *')]
 	.filter(e => e.getBoundingClientRect().right > innerWidth + 1 &&
-		!e.parentElement.closest('.cut, .chips, pre, .brand') && !e.closest('.hidden'))
+		!e.parentElement.closest('.cut, pre, .brand') && !e.closest('.hidden'))
 	.map(e => e.outerHTML.slice(0, 100)).slice(0, 3).join('\n')`
 
 // With all data, widths and languages, nothing overflows to the right, and no

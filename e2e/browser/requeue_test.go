@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	corev1 "k8s.io/api/core/v1"
@@ -71,8 +72,12 @@ func (f *failing) create(t *testing.T, name string) {
 }
 
 func (f *failing) reconcile(
-	_ context.Context, _ *hark.Cache, k hark.Key, _ *corev1.ConfigMap,
+	_ context.Context, _ *hark.Cache, k hark.Key, site *corev1.ConfigMap,
 ) (hark.Result, error) {
+	if site == nil {
+		return hark.Result{}, nil
+	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.runs = append(f.runs, k.Name)
@@ -165,7 +170,7 @@ func TestRequeue_takesNoSelectedKeyThatIsNotShown(t *testing.T) {
 func TestKeysView_undoesSelectAll(t *testing.T) {
 	p := open(t, serve(t, trouble()).URL+"#/keys", desktop)
 	p.click("[data-pick='*']")
-	p.says(".filters", "Requeue 47…") // the controller of three keys has not started
+	p.says(".filters", "Requeue 43…") // four keys are running, and the controller of three has not started
 	p.click("[data-pick='*']")
 	p.until("!document.querySelector('[data-pick]:checked, [data-do^=requeue]')")
 }
@@ -250,5 +255,74 @@ func TestKeyView_callsNoKeyParkedThatHasANextRun(t *testing.T) {
 	p.says(".steps", "Next run in")
 	if text := p.text("main"); strings.Contains(text, "Parked") || strings.Contains(text, "not retried") {
 		t.Errorf("the key has a next run, but:\n%s", text)
+	}
+}
+
+func TestRequeue_takesThePrintedAddressForTheToken(t *testing.T) {
+	f := startFailing(t)
+	p := f.open(t, "#/keys/sites/default/invalid-0")
+	p.click("[data-do=requeueOne]")
+	p.do(chromedp.SendKeys("[name=token]", f.url+"/#token="+f.token+kb.Enter))
+	f.expectRequeued(p, "invalid-0")
+}
+
+func TestPage_worksIfTheBrowserRefusesStorage(t *testing.T) {
+	f := startFailing(t)
+	p := f.open(t, "")
+
+	// Chromium does this if the user has blocked the data of all sites.
+	const refuse = `for (const name of ['localStorage', 'sessionStorage']) {
+		Object.defineProperty(window, name, { get() { throw new DOMException('denied', 'SecurityError'); } });
+	}`
+	_, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument,
+		cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: refuse})
+	rig.Must(t, err)
+	p.do(chromedp.Navigate(f.url + "/?reloaded#token=" + f.token))
+	p.says("header nav", "Keys 52")
+
+	p.click("[data-do=theme]")
+	p.until("document.documentElement.dataset.theme === 'light'")
+	p.visit("#/keys/sites/default/invalid-0")
+	p.click("[data-do=requeueOne]")
+	p.click("dialog button[value=yes]")
+	f.expectRequeued(p, "invalid-0")
+}
+
+func TestKeysView_offersNoRequeueOfAStuckKey(t *testing.T) {
+	s := calm()
+	s.state["actions"] = []string{"requeue"}
+	s.keys = []object{
+		{"id": "rollout/shop/stuck", "kind": "Deployment", "state": "running", "since": at(400), "stuck": true, "failing": true},
+		{"id": "rollout/shop/slow", "kind": "Deployment", "state": "running", "since": at(40)},
+		{"id": "rollout/shop/parked", "kind": "Deployment", "state": "parked", "since": at(40)},
+	}
+	p := open(t, serve(t, s).URL+"#/keys", desktop)
+	p.click("[data-pick='*']")
+	p.says("[data-do=requeuePicked]", "Requeue")
+	p.lacks("[data-pick$=stuck], [data-pick$=slow]")
+}
+
+func TestKeysView_leadsBackFromAPageThatHasBecomeEmpty(t *testing.T) {
+	f := startFailing(t)
+	p := f.open(t, "#/keys?sort=key")
+	p.click(".pages a")
+	p.says(".pages", "51–52 of 52")
+	for _, name := range []string{"timeout-8", "timeout-9"} {
+		rig.Must(t, f.server.Delete(t.Context(), &corev1.ConfigMap{Namespace: "default", Name: name}))
+	}
+
+	p.says(".empty", "No further keys")
+	p.click(".empty a")
+	p.until("location.hash === '#/keys?sort=key' && document.querySelectorAll('.keys tbody tr').length === 50")
+}
+
+func TestKeysView_showsAllStatesOnAPhone(t *testing.T) {
+	p := open(t, serve(t, trouble()).URL+"#/keys", phone)
+	p.says(".chips", "Done")
+	p.picture("states-phone")
+	const findCut = `[...document.querySelectorAll('.chips a')]
+		.filter(a => a.getBoundingClientRect().right > innerWidth).map(a => a.innerText).join()`
+	if cut := eval[string](p, findCut); cut != "" {
+		t.Errorf("these states are cut off: %s", cut)
 	}
 }

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,6 +27,13 @@ var phone = view{390, 844, "en", "light"}
 // holds the types and flags. It returns the overview.
 func runScript(t *testing.T, args, script string, objects ...harktest.Object) (*page, *harktest.Server) {
 	t.Helper()
+	started, server := startScript(t, args, script, objects...)
+	return open(t, started.url, desktop), server
+}
+
+// startScript is like runScript, but returns the process and opens no page.
+func startScript(t *testing.T, args, script string, objects ...harktest.Object) (runningTool, *harktest.Server) {
+	t.Helper()
 	server := harktest.StartWith(t, harktest.Options{TrackManagedFields: true})
 	for _, o := range objects {
 		o.SetNamespace("default")
@@ -34,10 +42,9 @@ func runScript(t *testing.T, args, script string, objects ...harktest.Object) (*
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	rig.Must(t, server.WriteKubeconfig(kubeconfig))
 
-	_, url := startTool(t, slices.Concat(
+	return startTool(t, slices.Concat(
 		[]string{"run", "--kubeconfig", kubeconfig, "--dash=127.0.0.1:0", "--dash-actions"},
-		strings.Fields(args), []string{"--", "sh", "-c", script})...)
-	return open(t, url, desktop), server
+		strings.Fields(args), []string{"--", "sh", "-c", script})...), server
 }
 
 // lacks fails if an element exists.
@@ -47,6 +54,32 @@ func (p *page) lacks(selector string) {
 		p.Errorf("the page has %s:\n%s", selector, p.text("main"))
 	}
 }
+
+// omits fails if an element contains one of some texts.
+func (p *page) omits(selector string, texts ...string) {
+	p.Helper()
+	shown := p.text(selector)
+	for _, text := range texts {
+		if strings.Contains(shown, text) {
+			p.Errorf("%s says %q:\n%s", selector, text, shown)
+		}
+	}
+}
+
+// gate is a file for which a script waits.
+type gate string
+
+func newGate(t *testing.T) gate {
+	g := gate(filepath.Join(t.TempDir(), "gate"))
+	rig.Must(t, os.WriteFile(string(g), nil, 0o600))
+	return g
+}
+
+// wait returns the shell command that waits. It also ends with the test, which
+// removes the file.
+func (g gate) wait() string { return fmt.Sprintf("while [ -e '%s' ]; do sleep 0.1; done", g) }
+
+func (g gate) open(t *testing.T) { rig.Must(t, os.Remove(string(g))) }
 
 func TestScript_keepsTheEditThatBeganARollout(t *testing.T) {
 	p, server := runScript(t, "deployments", "true", &appsv1.Deployment{Name: "web"})
@@ -147,4 +180,121 @@ func TestScript_tellsKindsOfOneNameApart(t *testing.T) {
 	p.visit("#/keys?q=services/default/web")
 	p.says(".chips", "All 1")
 	p.says(".keys", "Service default/web")
+}
+
+func TestScript_isNotShownAsDoneInADryRun(t *testing.T) {
+	p, _ := runScript(t, "configmaps --dry-run", "true", &corev1.ConfigMap{Name: "web"})
+	p.says(".runs", "default/web")
+	p.omits("main", "Succeeded", "Nothing needs attention", "was handled")
+	p.says(".notices", "this is a dry run")
+	p.picture("dry-run")
+
+	p.visit("#/keys")
+	p.says(".chips", "All 1 Dry run 1")
+	p.click(".keys .name a")
+	p.says(".answer", "Not reconciled: this is a dry run")
+	p.omits("main", "Succeeded", "Reconciled", "Done")
+	p.picture("dry-run-key")
+}
+
+func TestScript_needsAttentionIfItsFilterFails(t *testing.T) {
+	web := &corev1.ConfigMap{Name: "web", Data: map[string]string{"other": "1"}}
+	p, server := runScript(t, `configmaps --when int(object.data.size)>1`, "true",
+		web, &corev1.ConfigMap{Name: "db", Data: map[string]string{"other": "1"}})
+	p.says(".alerts", "--when has failed for 2 keys")
+	p.says("header nav", "Keys 2")
+	p.picture("filter-failed")
+
+	p.click(".alerts a")
+	p.says(".chips", "Filter failed 2")
+	p.lacks("[data-do^=requeue], tbody [data-pick]")
+	p.visit("#/keys/configmaps/default/web")
+	p.says(".answer", "Not reconciled: --when has failed")
+	p.says(".answer code", "size")
+	p.picture("filter-failed-key")
+
+	patchConfigMap(t, server, "web", "alice", `{"data":{"size":"2"}}`)
+	p.says(".answer", "Reconciled")
+	p.says("header nav", "Keys 1")
+}
+
+func TestScript_showsNoSecretInTheErrorOfItsFilter(t *testing.T) {
+	secret := &corev1.Secret{Name: "db", Data: map[string][]byte{"password": []byte("correct-horse")}}
+	p, _ := runScript(t, `secrets --when object.metadata[object.data.password]==1`, "true", secret)
+	p.says(".alerts", "no such key")
+	p.omits(".alerts", "Y29ycmVjdC1ob3JzZQ")
+}
+
+func patchConfigMap(t *testing.T, server *harktest.Server, name, manager, patch string) {
+	t.Helper()
+	configMaps := kubernetes.NewForConfigOrDie(server.Config()).CoreV1().ConfigMaps("default")
+	_, err := configMaps.Patch(t.Context(), name, types.MergePatchType, []byte(patch),
+		metav1.PatchOptions{FieldManager: manager})
+	rig.Must(t, err)
+}
+
+func TestScript_recordsTheRequeueOfAFailingDeletion(t *testing.T) {
+	for name, flags := range map[string]string{"deletion": "", "cleanup": "--finalizer example.com/cleanup"} {
+		t.Run(name, func(t *testing.T) {
+			gone := &corev1.ConfigMap{Name: "gone"}
+			p, server := runScript(t, "configmaps --backoff 1h..1h "+flags, `[ "$HARK_TYPE" != DELETED ]`, gone)
+			p.says(".runs", "default/gone")
+			rig.Must(t, server.Delete(t.Context(), gone))
+
+			p.visit("#/keys/configmaps/default/gone")
+			p.says(".run summary", "Try 1 failed ConfigMap gone deleted")
+			p.click("[data-do=requeueOne]")
+			p.click("dialog button[value=yes]")
+			p.says(".run summary", "Try 2 failed")
+			if line := p.text(".run summary .cause"); line != "Requeued by hand" {
+				t.Errorf("the cause of the run is %q; want only the requeue", line)
+			}
+		})
+	}
+}
+
+func TestScript_showsNoStackOfHark(t *testing.T) {
+	t.Parallel()
+	p, _ := runScript(t, "configmaps --workers 1", newGate(t).wait(), &corev1.ConfigMap{Name: "slow"})
+	p.says(".notices", "all workers are busy")
+	p.omits(".notices", "stack")
+
+	p.click(".notices .why a")
+	p.says(".answer", "Being reconciled now")
+	p.lacks(".stuck")
+}
+
+func TestScript_getsNoAdviceAboutControllerRuntime(t *testing.T) {
+	p, _ := runScript(t, "configmaps", "true")
+	p.says(".controller", "configmaps")
+	p.visit("#/keys")
+	p.says(".empty", "No keys are known")
+	p.omits(".empty", "controller-runtime")
+}
+
+func TestScript_findsAKeyByTheNameThatKubectlPrints(t *testing.T) {
+	p, _ := runScript(t, "deployments,configmaps", "true",
+		&appsv1.Deployment{Name: "item-137"}, &corev1.ConfigMap{Name: "item-137"}, &corev1.ConfigMap{Name: "other"})
+	p.visit("#/keys")
+	p.says(".chips", "All 3")
+
+	for search, want := range map[string]string{
+		"configmap/item-137":         "ConfigMap",
+		"configmaps/item-137":        "ConfigMap",
+		"ConfigMap/default/item-137": "ConfigMap",
+		"deployment.apps/item-137":   "Deployment",
+		"deployments/item-137":       "Deployment",
+	} {
+		p.visit("#/keys?q=" + search)
+		p.says(".chips", "All 1")
+		p.says(".keys tbody", want)
+	}
+}
+
+func TestScript_showsAnObjectWithALineSeparator(t *testing.T) {
+	p, _ := runScript(t, "configmaps", "true",
+		&corev1.ConfigMap{Name: "web", Data: map[string]string{"text": "first\u2028second\u2029third"}})
+	p.says(".runs", "default/web")
+	p.click(".runs .name a")
+	p.says(".yaml", "third")
 }

@@ -24,6 +24,7 @@ const (
 	behind     = "behind"      // the backlog grows
 	allBusy    = "all-busy"    // all workers are busy, and none has finished lately
 	allStuck   = "all-stuck"   // the reconciles of all workers seem to hang
+	stopping   = "stopping"    // it has been asked to stop, and has not finished
 	stopped    = "stopped"     // the controller has stopped
 )
 

@@ -117,9 +117,9 @@ func (d *Dashboard) Token() string { return d.token }
 // dashboard learns what c does. If another controller has the same name, c is
 // shown as NAME-2, NAME-3 and so on.
 //
-// A controller is removed from the dashboard when it stops. The exception is
-// the last remaining controller, which is shown as stopped until another one is
-// attached.
+// A controller is removed from the dashboard when it has stopped, and its last
+// reconcile has ended. The exception is the last remaining controller, which is
+// shown as stopped until another one is attached.
 func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
 	if d == nil {
 		return telemetry.Hooks{}
@@ -148,7 +148,7 @@ func (d *Dashboard) Attach(c telemetry.Controller) telemetry.Hooks {
 			// takeSamples returns when ctx ends, so the steps after it clean up.
 			r.takeSamples(ctx)
 			r.unsubscribeFromWrites()
-			d.removeController(r)
+			r.removeIfFinished()
 		},
 	})
 }
@@ -212,7 +212,9 @@ func (d *Dashboard) addController(name string, c telemetry.Controller) *recorder
 		controller:      c,
 		attached:        time.Now(),
 		keys:            map[watch.Key]*keyHistory{},
+		successes:       successes{current: keySet{}},
 		hasForeignQueue: status.ForeignQueue,
+		isDryRun:        status.DryRun,
 	}
 	d.controllers = append(d.controllers, r)
 	d.numControllers.Store(int32(len(d.controllers)))
@@ -224,7 +226,7 @@ func (d *Dashboard) addController(name string, c telemetry.Controller) *recorder
 func (d *Dashboard) removeController(r *recorder) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.controllers) == 1 {
+	if len(d.controllers) == 1 && d.controllers[0] == r {
 		d.stopped = true
 		return
 	}

@@ -69,7 +69,7 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
 
 	// An object that was created after the snapshot has no entry there, and so
-	// would seem to be done. Take a new snapshot in that case.
+	// would seem to be idle. Take a new snapshot in that case.
 	object, exists := r.controller.Object(k)
 	if exists && !slices.Contains(snap.objects, k) {
 		r.invalidateSnapshot()
@@ -83,10 +83,8 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	switch {
 	case hasEntry:
 		found = snap.keys[i]
-	case exists:
+	case exists, snap.lastRuns[k] != nil:
 		found = snap.idleEntry(k)
-	case snap.lastRuns[k] != nil:
-		found = snap.historyOnlyEntry(k)
 	default:
 		return nil, r.explainUnknownKey(k, &status)
 	}
@@ -105,9 +103,11 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	if exists {
 		details.Object = d.redactedObject(snap.kind, object)
 		details.UnwatchedChildren = r.unwatchedChildren(object)
-		// Another library's queue may not tell whether a run is due, so at least
-		// say whether the object has changed since the last one.
-		if r.hasForeignQueue && found.State != running {
+		// Another library's queue may not tell whether a run is due, and a controller
+		// that has stopped queues nothing. So at least say whether the object has
+		// changed since its last run.
+		mayMissChanges := r.hasForeignQueue || snap.isStopping
+		if mayMissChanges && found.State != running {
 			details.Changed = r.hasChangedSinceRun(object)
 		}
 	}
@@ -173,7 +173,9 @@ func (r *recorder) addReads(k watch.Key, details *dashapi.KeyDetails) {
 func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) error {
 	var scopes []string
 	synced := true
-	for _, i := range r.informerDocuments() {
+	watchesAll := false
+	for _, informer := range r.controller.Status().Informers {
+		i := informerDocument(informer)
 		if i.Resource != status.Kind {
 			continue
 		}
@@ -187,6 +189,7 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 		}
 		scopes = append(scopes, i.Scope)
 		synced = synced && i.Synced
+		watchesAll = watchesAll || selectsAll(informer)
 	}
 
 	switch {
@@ -195,9 +198,8 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 		return codedErrorf("not-watched", "%s knows no key %s", r.name, k)
 	case len(scopes) == 0 || !synced:
 		return codedErrorf("not-synced", "%s has not been listed yet", status.Kind)
-	case scopes[0] == "all namespaces" || scopes[0] == "cluster":
-		// These two results of describeSelection mean that all objects are watched,
-		// so there is no selection to point out.
+	case watchesAll:
+		// There is no selection to point out.
 		return codedErrorf("not-watched", "the cache has no %s %s", status.ObjectKind, k)
 	}
 	return codedErrorf("not-watched", "the cache has no %s %s among those that %s watches (%s)",
@@ -234,9 +236,8 @@ func stepTimes(k *keyEntry, runs []*finishedRun) *dashapi.Steps {
 	offset := func(t time.Time) *float64 { return new(max(0, t.Sub(steps.Received).Seconds())) }
 
 	// A change whose first run has not ended is not in runs yet.
-	isDue := k.State == queued || k.State == running
 	hasNewChange := k.cause != nil && !k.cause.WasTried && !k.cause.Received.IsZero()
-	if c := k.cause; isDue && hasNewChange {
+	if c := k.cause; k.isPending() && hasNewChange {
 		steps.Received = c.Received
 		steps.Delivered = offset(c.Queued)
 		steps.Queued = offset(c.Queued)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/display/diff"
 	"github.com/gocampus/hark/internal/display/redact"
@@ -40,12 +42,15 @@ func (r *recorder) causeDocument(c *runCause) dashapi.Cause {
 	// requests may thus compare the same versions, which is harmless.
 	shown.Diff = diffVersions(change)
 	shown.By = keptName(change.Author())
+	isOwn := shown.By != "" && shown.By == r.controller.Status().FieldManager
+	shown.Edit = !isOwn && change.IsEdit()
 
 	// Keep the result, and let go of the two versions, which are no longer
 	// needed.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.By = shown.By
+	c.Edit = shown.Edit
 	c.Diff = shown.Diff
 	c.versions = nil
 	return shown
@@ -79,16 +84,23 @@ func diffVersions(cause *telemetry.Cause) (changes []dashapi.FieldChange) {
 }
 
 // fieldSortWeight returns the rank of a changed field in a diff, where lower
-// comes first. Conditions, timestamps and generations usually change along with
-// something more telling. They go last, because readers look at the first
-// field, and because the diff is cut off after maxFields.
+// comes first. Readers look at the first field, and the diff is cut off after
+// maxFields. So what a person has edited goes first, and what usually changes along
+// with something more telling goes last.
 func fieldSortWeight(path string) int {
+	isStatus := path == "status" || strings.HasPrefix(path, "status.")
 	switch {
-	case strings.HasSuffix(path, "Time"),
+	case strings.Contains(path, corev1.LastAppliedConfigAnnotation):
+		return 5
+	case isStatus && strings.HasSuffix(path, "Time"),
 		path == "metadata.generation",
 		path == "status.observedGeneration":
-		return 2
+		return 4
 	case strings.HasPrefix(path, "status.conditions["):
+		return 3
+	case isStatus:
+		return 2
+	case strings.HasPrefix(path, "metadata.annotations"):
 		return 1
 	}
 	return 0

@@ -1,6 +1,7 @@
 package dash
 
 import (
+	"slices"
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
@@ -36,7 +37,7 @@ type keyEntry struct {
 }
 
 // The values of dashapi.Key.State. Most are explained at telemetry.State. The
-// last two are the dashboard's own.
+// last three are the dashboard's own.
 const (
 	running      = string(telemetry.Running)
 	queued       = string(telemetry.Queued)
@@ -49,7 +50,10 @@ const (
 	unreconciled = string(telemetry.Unreconciled)
 	outdated     = string(telemetry.Outdated)
 	abandoned    = string(telemetry.Abandoned)
-	done         = "done"      // no run is due
+	unfinished   = string(telemetry.Unfinished)
+	filterFailed = string(telemetry.FilterFailed)
+	done         = "done"      // the last run has succeeded, and no other is due
+	dryRun       = "dry-run"   // the same, but the run has done no work
 	notReady     = "not-ready" // the last run has asked for a retry, which is not due yet
 )
 
@@ -95,7 +99,8 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 		if k.State == telemetry.Retrying {
 			e.State = notReady
 		}
-	case k.State == telemetry.Retrying, k.State == telemetry.Parked, k.State == telemetry.Abandoned:
+	case k.State == telemetry.Retrying, k.State == telemetry.Parked, k.State == telemetry.Abandoned,
+		k.State == telemetry.FilterFailed:
 		e.Failing = true
 	}
 
@@ -109,6 +114,32 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 	return e
 }
 
+// statesWhileStopping corrects the keys of a controller that is stopping. Those in
+// its queue are not going to run, whatever the queue says. It modifies keys, and
+// returns those that are not idle.
+func statesWhileStopping(keys []telemetry.KeyStatus) []telemetry.KeyStatus {
+	// Such a key has succeeded, and has only asked to be looked at again later.
+	keys = slices.DeleteFunc(keys, func(k telemetry.KeyStatus) bool {
+		return k.State == telemetry.Scheduled && k.Cause == nil
+	})
+
+	for i, k := range keys {
+		switch k.State {
+		case telemetry.Queued, telemetry.Retrying, telemetry.Scheduled, telemetry.Waiting:
+			keys[i] = telemetry.KeyStatus{
+				Key:      k.Key,
+				State:    telemetry.Unfinished,
+				Failing:  k.Failing,
+				NotReady: k.NotReady,
+				Tries:    k.Tries,
+				Error:    k.Error,
+				Cause:    k.Cause,
+			}
+		}
+	}
+	return keys
+}
+
 // addRuns completes an entry with what only the history knows: how long the last run
 // took, and since when the key has been waiting or failing.
 func (k *keyEntry) addRuns(runs runSummary) {
@@ -119,6 +150,12 @@ func (k *keyEntry) addRuns(runs runSummary) {
 		return
 	}
 	k.Duration = runs.last.Duration
+
+	// The tries of a key that has left the queue may have been requests for a retry.
+	if k.State == unfinished && runs.last.Outcome == notReady {
+		k.Failing = false
+		k.Error = ""
+	}
 
 	// The queue knows only the last failure, and the history also the first.
 	if k.isRetried() && runs.last.failed {
@@ -135,39 +172,52 @@ func (k *keyEntry) addRuns(runs runSummary) {
 	}
 }
 
-// isRetried reports whether a key has failed since its last success, and is
-// going to be tried again. A parked key has failed too, but is not retried
-// until its object changes, and an abandoned one is not retried at all.
-func (k *keyEntry) isRetried() bool { return k.Failing && k.State != parked && k.State != abandoned }
+// isRetried reports whether a key has failed since its last success, and is going
+// to be tried again, if only by the next process. A parked key has failed too, but
+// is not retried until its object changes, and an abandoned one is not retried at
+// all. If a filter has failed, there was no try.
+func (k *keyEntry) isRetried() bool {
+	return k.Failing && k.State != parked && k.State != abandoned && k.State != filterFailed
+}
 
-// idleEntry returns the entry of an object that is not in s.keys, which means
-// that the controller has no work for it.
+// isPending reports whether the key has a run that has not ended, or is still owed.
+func (k *keyEntry) isPending() bool {
+	return k.State == queued || k.State == running || k.State == unfinished
+}
+
+// idleEntry returns the entry of a key that is not in s.keys, which means that the
+// controller has no work for it. That alone does not prove that any was done, so
+// the state follows from the result of the key's last run.
 func (s *controllerSnapshot) idleEntry(name watch.Key) keyEntry {
 	k := keyEntry{
 		name:          name,
 		Kind:          s.status.ObjectKind,
-		State:         done,
 		MissingObject: s.missingObjectOf(name),
 	}
-	if s.status.State == notStarted {
-		// The object is not done: its first run is still to come.
-		k.State = queued
-	}
-	if last := s.lastRuns[name]; last != nil {
+	last := s.lastRuns[name]
+	if last != nil {
 		k.Since = last.Ended
 		k.Duration = last.Duration
 	}
-	return k
-}
 
-// historyOnlyEntry returns the entry of a key that is neither in the cache nor
-// in the queue, but whose runs (reconciles) the dashboard still remembers. That
-// is typically a deleted object. The key must be in s.lastRuns.
-func (s *controllerSnapshot) historyOnlyEntry(name watch.Key) keyEntry {
-	k := s.idleEntry(name)
-	if last := s.lastRuns[name]; last.failed {
+	// The history is forgotten for most objects, and the success for a deleted one.
+	hasSucceeded := s.succeeded.has(name)
+	if last != nil {
+		hasSucceeded = last.hasSucceeded()
+	}
+
+	switch {
+	case hasSucceeded && s.isDryRun:
+		k.State = dryRun
+	case hasSucceeded:
+		k.State = done
+	case last != nil:
 		k.State = abandoned
 		k.Error = last.errorText()
+	case s.status.State == notStarted:
+		k.State = queued // its first run is still to come
+	default:
+		k.State = unreconciled
 	}
 	return k
 }
@@ -182,20 +232,31 @@ func (r *recorder) keyDocument(k keyEntry) dashapi.Key {
 
 	// Show the cause of the next run or, if none is due, that of the last one.
 	history := r.copyHistory(k.name)
-	isDue := k.State == queued || k.State == running
+	isDue := k.isPending()
 	switch last := history.lastRun(); {
-	case k.State == elsewhere, k.State == unreconciled, k.State == outdated:
-		// In these states, it is not known whether a run is due, so neither cause
-		// would be reliable.
+	case k.State == elsewhere, k.State == unreconciled, k.State == outdated, k.State == filterFailed:
+		// In these states, the object may have changed without a run, so neither
+		// cause would be reliable.
 	case k.cause != nil && (isDue || !k.cause.WasTried):
 		// A cause is WasTried if a failed run had it too, and is then shown as
 		// "retry". Until that retry is due, the next case shows why the failed run
 		// took place.
 		k.Cause = new(r.causeDocument(history.newRunCause(*k.cause, k.Since)))
 	case !isDue && last != nil && len(last.causes) > 0:
-		k.Cause = new(r.causeDocument(last.causes[len(last.causes)-1]))
+		k.Cause = new(r.mainCause(last))
 	}
 	return k.Key
+}
+
+// mainCause returns the newest edit among the causes of a run, or else the newest
+// cause. The run must have one.
+func (r *recorder) mainCause(run *finishedRun) dashapi.Cause {
+	for _, c := range slices.Backward(run.causes) {
+		if shown := r.causeDocument(c); shown.Edit {
+			return shown
+		}
+	}
+	return r.causeDocument(run.causes[len(run.causes)-1])
 }
 
 // countKey adds a key to the count of its state, and to Failing, Stuck and
@@ -234,6 +295,12 @@ func countKey(c *dashapi.KeyCounts, k *keyEntry) {
 		c.Waiting++
 	case done:
 		c.Done++
+	case dryRun:
+		c.DryRun++
+	case unfinished:
+		c.Unfinished++
+	case filterFailed:
+		c.FilterFailed++
 	case skipped:
 		c.Skipped++
 	case elsewhere:

@@ -159,12 +159,12 @@ func failuresByCode(
 }
 
 // failureCode returns the dashapi.Attention.Code for a failing key: "panic",
-// "parked" (it is not retried until its object changes), "abandoned" or "retrying".
+// "retrying", or the state of a key that this process does not retry.
 func failureCode(k *keyEntry) string {
 	switch {
 	case strings.HasPrefix(k.Error, panicPrefix):
 		return "panic"
-	case k.State == parked, k.State == abandoned:
+	case k.State == parked, k.State == abandoned, k.State == unfinished, k.State == filterFailed:
 		return k.State
 	}
 	return retrying

@@ -34,9 +34,9 @@ type keyHistory struct {
 	runs []*finishedRun
 	// recent counts the runs of the last minute, including forgotten ones.
 	recent recentCount
-	// manual is set when a user requeues the key on the dashboard, and cleared
-	// when the resulting run is recorded.
-	manual bool
+	// requeued is when a user has requeued the key on the dashboard. It is zero again
+	// when the resulting run has been recorded.
+	requeued time.Time
 
 	// list is recorder.failed or recorder.others, and element is the key's
 	// place in it.
@@ -147,6 +147,9 @@ func (r *finishedRun) noteEdits(ended *telemetry.Reconcile) {
 	}
 }
 
+// hasSucceeded reports whether the run has neither failed nor asked for a retry.
+func (r *finishedRun) hasSucceeded() bool { return !r.failed && r.Outcome != notReady }
+
 // errorText returns the error as it may be shown. It may have to search the
 // text for Secrets, so workers must neither call it nor wait for it.
 func (r *finishedRun) errorText() string {
@@ -172,9 +175,12 @@ func keptKey(k watch.Key) watch.Key {
 	return watch.Key{Namespace: keptName(k.Namespace), Name: keptName(k.Name)}
 }
 
+// manual is the dashapi.Cause.Type of a requeue on the dashboard.
+const manual = "manual"
+
 // runCause is a reason for a run, such as the change of an object. The embedded
-// Cause lacks By and Diff until recorder.causeDocument computes them from
-// versions. Once a runCause is in a history, recorder.mu guards those two
+// Cause lacks By, Edit and Diff until recorder.causeDocument computes them from
+// versions. Once a runCause is in a history, recorder.mu guards those three
 // fields, versions and element.
 type runCause struct {
 	dashapi.Cause
@@ -213,10 +219,10 @@ func (h *keyHistory) newRunCause(cause telemetry.Cause, queuedAt time.Time) *run
 		if last != nil {
 			c.After = last.next.Seconds()
 		}
-	case cause.Reason == telemetry.ReasonProgram && h != nil && h.manual:
+	case cause.Reason == telemetry.ReasonProgram && h != nil && !h.requeued.IsZero():
 		// The controller reports a requeue on the dashboard like one by the
 		// program.
-		c.Type = "manual"
+		c.Type = manual
 	case cause.Kind != nil && (cause.IsChange() || cause.Type == watch.EventDeleted):
 		// A deletion is described whatever its Reason. Other events name their
 		// object only if they are changes, unlike those of a first list or a
@@ -234,6 +240,7 @@ func (c *runCause) setChange(cause telemetry.Cause) {
 	c.Namespace = k.Namespace
 	c.Name = k.Name
 	c.Read = cause.IsViaRead
+	c.Edit = cause.Type == watch.EventDeleted
 
 	if cause.New != nil {
 		c.versions = new(cause)

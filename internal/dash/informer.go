@@ -241,6 +241,12 @@ func failingNamespaces(watches []informer.WatchStatus) (namespaces []string) {
 	return namespaces
 }
 
+// selectsAll reports whether an informer caches all objects of its kind.
+func selectsAll(i telemetry.Informer) bool {
+	hasAllNamespaces := !i.Kind.Namespaced || (i.Options.Namespace == "" && i.Scope == "")
+	return hasAllNamespaces && i.Options.LabelSelector == "" && i.Options.FieldSelector == ""
+}
+
 // describeSelection says which objects an informer caches, as in "namespace
 // shop, app=web". If the informer follows a changing set of namespaces, scope
 // describes that set. Otherwise scope is "".

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/kube"
 )
 
 // keySearch answers a request for /api/keys, which lists the keys (the objects
@@ -23,6 +24,9 @@ type keySearch struct {
 	// withFailure holds the keys that pass the filter by failure, if the query has
 	// one.
 	withFailure sets.Set[controllerKey]
+
+	// nameText is the result of withoutKind for the controller that is being searched.
+	nameText string
 
 	// rows holds the candidates for the page. They are in order only directly
 	// after trimRows.
@@ -59,6 +63,7 @@ func (d *Dashboard) listKeys(q keyQuery) dashapi.KeyList {
 	}
 	for _, r := range controllers {
 		s.list.Controllers = append(s.list.Controllers, r.name)
+		s.nameText = withoutKind(s.text, r.fullSnapshot().kind)
 		r.forEachKey(func(k *keyEntry) { s.addKey(r, k) })
 
 		// Deleted objects are listed only in a search for text, where the user may
@@ -176,7 +181,7 @@ func (s *keySearch) trimRows() {
 func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 	snap := r.fullSnapshot()
 	for name := range snap.lastRuns {
-		k := snap.historyOnlyEntry(name)
+		k := snap.idleEntry(name)
 		if _, known := snap.keyIndex[name]; known || !s.matchesText(r, &k) {
 			continue
 		}
@@ -188,9 +193,9 @@ func (s *keySearch) addHistoryOnlyKeys(r *recorder) {
 
 // matchesText reports whether the text of the query occurs in the namespace,
 // the name, NAMESPACE/NAME or the last error of a key. These may also follow the
-// name of the controller and a slash, as in an ID and in the log of "hark run". It
-// ignores case, even in names, because some names have capitals, for example those
-// of Roles.
+// name of the controller or of the kind, and a slash, as in an ID, in the log of
+// "hark run" and in the output of kubectl. It ignores case, even in names, because
+// some names have capitals, for example those of Roles.
 func (s *keySearch) matchesText(r *recorder, k *keyEntry) bool {
 	matches := func(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 	switch {
@@ -198,8 +203,22 @@ func (s *keySearch) matchesText(r *recorder, k *keyEntry) bool {
 		return true
 	case matches(k.name.Name), matches(k.name.Namespace):
 		return true
+	case s.nameText != "" && strings.Contains(strings.ToLower(k.name.String()), s.nameText):
+		return true
 	case strings.Contains(s.text, "/") && (matches(r.name+"/"+k.name.String()) || matches(r.keyID(k.name))):
 		return true
 	}
 	return matches(k.Error)
+}
+
+// withoutKind returns the NAME in a text of the form KIND/NAME, if KIND is the singular
+// or the plural of kind, with or without its group. Otherwise it returns "". The text
+// must be in lower case.
+func withoutKind(text string, kind kube.Kind) string {
+	prefix, name, _ := strings.Cut(text, "/")
+	prefix = strings.TrimSuffix(prefix, "."+kind.GVK.Group)
+	if strings.EqualFold(prefix, kind.GVK.Kind) || prefix == kind.GVR.Resource {
+		return name
+	}
+	return ""
 }

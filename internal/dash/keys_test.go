@@ -120,7 +120,11 @@ func TestKeys_pagesHaveEachKeyOnceAndInOrder(t *testing.T) {
 
 func TestKeys_countsMatchTheFilteredLists(t *testing.T) {
 	d := New(Options{})
-	d.addController("a", newMany(1000))
+	controller := newMany(1000)
+	r := d.addController("a", controller)
+	for _, k := range controller.objects {
+		r.successes.record(k, true)
+	}
 
 	// All keys in ns-0 are parked, and none in ns-1.
 	for state, namespace := range map[string]string{parked: "ns-0", queued: "ns-1", done: "ns-1"} {

@@ -133,6 +133,11 @@ func qualifyInformerIDs(list []dashapi.Informer, ids map[string]string) {
 // the rates and the state. ids comes from informerList.
 func (r *recorder) controllerDocument(now time.Time, ids map[string]string) dashapi.Controller {
 	snap := r.snapshot()
+	if !snap.isStopping && r.isStopping() {
+		// The snapshot of a long queue may be reused for longer than the stop takes.
+		r.invalidateSnapshot()
+		snap = r.snapshot()
+	}
 	doc := snap.status
 	doc.Counts = r.totals(doc.Keys.Queued)
 
@@ -165,12 +170,13 @@ func (r *recorder) controllerDocument(now time.Time, ids map[string]string) dash
 
 	r.mu.Lock()
 	doc.LastHandled = r.lastHandled
-	hasStopped := r.stopped
 	r.mu.Unlock()
 
 	switch {
-	case hasStopped:
+	case r.hasFinished():
 		doc.State = stopped
+	case snap.isStopping:
+		doc.State = stopping
 	case doc.State == "":
 		// The snapshot found nothing that keeps the controller from working.
 		doc.State = workState(snap, &doc, trendOf(samples, &doc, now))

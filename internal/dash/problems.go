@@ -30,7 +30,7 @@ var codesBySeverity = []string{
 	"forbidden", "unauthorized", "missing", "throttled", "unreachable", "silent",
 	"server-error", "undecodable", "stale",
 	noWorker, allStuck, waiting, stuck, behind, "overrun", "panic", abandoned, parked, retrying,
-	"loop", "fight", leaseUnusable,
+	unfinished, filterFailed, "loop", "fight", leaseUnusable,
 }
 
 // connectionCodes are the problems that concern the connection to the server,
@@ -101,9 +101,9 @@ func addLeaseFindings(
 }
 
 // inactivityNotices returns at most one notice about a controller that does not
-// work. The controller may have stopped, may wait for another library's leader
-// election, or may wait for its caches. The last case gets no notice if a
-// problem of one of its informers already explains it.
+// work. The controller may be stopping or stopped, may wait for another library's
+// leader election or for its caches, or may be a dry run. The wait for caches gets
+// no notice if a problem of one of its informers already explains it.
 func (r *recorder) inactivityNotices(
 	c *dashapi.Controller, problems []dashapi.Attention,
 ) []dashapi.Attention {
@@ -112,13 +112,15 @@ func (r *recorder) inactivityNotices(
 	}
 
 	switch {
-	case c.State == stopped:
-		return notice(stopped, time.Time{})
+	case c.State == stopping, c.State == stopped:
+		return notice(c.State, time.Time{})
 	case c.State == standby && len(c.Leases) == 0:
 		// Another library runs the election, and there may be no leader at all.
 		return notice("not-elected", r.attached)
 	case c.State == notStarted && !hasProblem(problems, c.Name, isInformerProblem):
 		return notice("starting", r.attached)
+	case r.isDryRun:
+		return notice(dryRun, time.Time{})
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ const (
 var (
 	allStates = []string{
 		running, queued, unreconciled, outdated, retrying, parked, scheduled, waiting, done,
-		notReady, abandoned, skipped, elsewhere, failing, stuck, missingObject,
+		notReady, abandoned, skipped, elsewhere, unfinished, filterFailed, dryRun,
+		failing, stuck, missingObject,
 	}
 	allSorts = []string{"urgency", "age", "tries", "duration", "next", "key"}
 )
@@ -178,7 +179,7 @@ func urgency(k *keyEntry) float64 {
 		return 2
 	case k.State == running:
 		return 3
-	case k.State == queued:
+	case k.State == queued, k.State == unfinished:
 		// Order queued keys by their expected wait. The fraction grows with the
 		// wait but stays below 1, so they remain ahead of the next rank.
 		return 4 + k.Wait/(k.Wait+1)

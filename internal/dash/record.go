@@ -39,6 +39,7 @@ type recorder struct {
 	controller      telemetry.Controller
 	attached        time.Time
 	hasForeignQueue bool // another library runs the queue and the workers
+	isDryRun        bool // a run that succeeds has done no work
 
 	// These have their own locks.
 	snapshots snapshotCache
@@ -69,6 +70,8 @@ type recorder struct {
 	failed, others list.List
 	// last holds the last runs of all keys together, the newest last.
 	last []*finishedRun
+	// successes outlasts the histories.
+	successes successes
 
 	// counts holds the totals of the runs that have ended. Its field Queued stays
 	// 0, because totals computes it on demand.
@@ -76,9 +79,9 @@ type recorder struct {
 	// started is counts.Runs plus the number of runs in progress.
 	started uint64
 	// lastHandled is the end of the last successful run that a change has caused.
-	// It stays zero with a foreign queue, where the causes are not certain.
+	// It stays zero in a dry run, and with a foreign queue, whose causes are not certain.
 	lastHandled time.Time
-	// stopped is set once the controller has stopped.
+	// stopped is set once the controller has stopped. Some of its runs may go on.
 	stopped bool
 
 	// runVersions limits the memory of the objects in the causes of runs.
@@ -106,8 +109,12 @@ func (r *recorder) runStarted(ctx context.Context, _ *telemetry.Reconcile) conte
 // wait for a cache, does not count as a run and is not remembered.
 func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 	run := newFinishedRun(ended)
+	if r.isDryRun && run.hasSucceeded() {
+		run.Outcome = dryRun
+	}
 	_, panicked := errors.AsType[*workqueue.PanicError](ended.Err)
 
+	defer r.removeIfFinished()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -129,19 +136,56 @@ func (r *recorder) runEnded(_ context.Context, ended *telemetry.Reconcile) {
 		r.counts.Panics++
 	}
 
+	// A success without an object says nothing about the next object of that name.
+	hadObject := ended.Object != nil || ended.Last != nil
+	r.successes.record(ended.Item, run.hasSucceeded() && hadObject)
+
 	history := r.touchHistory(run.key, run)
 	r.forgetReconciledChanges(history, ended)
 	r.recordCauses(history, run, ended)
 	r.rememberRun(history, run)
 }
 
+// isStopping reports whether the controller is stopping, or has stopped. The caller
+// must not hold mu.
+func (r *recorder) isStopping() bool {
+	r.mu.Lock()
+	hasStopped := r.stopped
+	r.mu.Unlock()
+	return hasStopped || r.controller.Status().Stopping
+}
+
+// hasFinished reports whether the controller has stopped, and its last run has ended.
+// The caller must not hold mu.
+func (r *recorder) hasFinished() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stopped && r.started == r.counts.Runs
+}
+
+// removeIfFinished takes the controller off the dashboard once it has finished. The
+// caller must not hold mu.
+func (r *recorder) removeIfFinished() {
+	if r.hasFinished() {
+		r.board.removeController(r)
+	}
+}
+
 // recordCauses adds the causes of a reconcile to its run, and updates
-// r.lastHandled and history.manual accordingly. The run must not be in the
+// r.lastHandled and history.requeued accordingly. The run must not be in the
 // history yet, because a retry is described relative to the previous run. The
 // caller holds mu.
 func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *telemetry.Reconcile) {
+	// Not every controller gives a cause for a requeue on the dashboard, so the first
+	// run after it gets one here. It replaces those that name no change.
+	isManual := !history.requeued.IsZero() && !ended.Started.Before(history.requeued)
+	if isManual {
+		run.causes = append(run.causes, &runCause{Type: manual, Time: history.requeued})
+		history.requeued = time.Time{}
+	}
+
 	for i, cause := range ended.Causes {
-		isHandledChange := cause.IsChange() && ended.Err == nil
+		isHandledChange := cause.IsChange() && ended.Err == nil && !r.isDryRun
 		if isHandledChange && !r.hasForeignQueue {
 			r.lastHandled = run.Ended
 		}
@@ -150,7 +194,7 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 		// shows it, so it is skipped here. But if all causes are WasTried, the last
 		// one is kept, and is shown as "retry".
 		isOnlyCause := i == len(ended.Causes)-1 && len(run.causes) == 0
-		if cause.WasTried && !isOnlyCause {
+		if cause.WasTried && !isOnlyCause || isManual && cause.Kind == nil {
 			continue
 		}
 		shown := history.newRunCause(cause, ended.Started.Add(-ended.Waited))
@@ -167,9 +211,6 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 		// the run. It need not have triggered it.
 		shown.Preceded = r.hasForeignQueue && shown.Kind != "" && !shown.Read
 
-		if shown.Type == "manual" {
-			history.manual = false
-		}
 		r.runVersions.add(shown, r.versionsLimit())
 		run.causes = append(run.causes, shown)
 	}

@@ -102,8 +102,8 @@ func leaseCode(l dashapi.Lease, now time.Time) string {
 }
 
 // leaseFindings returns the problems and notices about Leases, one for each
-// combination of code and reason. It leaves out the Leases of stopped
-// controllers.
+// combination of code and reason. It leaves out the Leases of controllers
+// that are stopping or have stopped.
 func leaseFindings(
 	controllers []dashapi.Controller, hasFailingInformer bool, now time.Time,
 ) (list []dashapi.Attention) {
@@ -116,7 +116,8 @@ func leaseFindings(
 			waitsForCaches := l.Reason == membership.ReasonNotSynced ||
 				l.Reason == membership.ReasonNotStarted || l.Reason == membership.ReasonCatchingUp
 			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
-			if code == "" || c.State == stopped || followsFromCaches {
+			isLeaving := c.State == stopping || c.State == stopped
+			if code == "" || isLeaving || followsFromCaches {
 				continue
 			}
 			list = mergeLeaseFinding(list, code, c.Name, l)

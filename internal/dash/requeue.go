@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
 	"github.com/gocampus/hark/internal/telemetry"
@@ -67,6 +68,10 @@ func (d *Dashboard) requeueKey(id string) (whyNot string) {
 		return "unknown"
 	}
 
+	if r.isStopping() {
+		return stopping
+	}
+
 	// A key in the queue needs no object, because the reconcile of a deletion may
 	// be retried too. Any other key must be that of a cached object.
 	snap := r.fullSnapshot()
@@ -81,9 +86,9 @@ func (d *Dashboard) requeueKey(id string) (whyNot string) {
 	// The controller cannot tell this call from one by the program, so mark the
 	// key as requeued by hand. Do that first, because the run may end before
 	// Requeue returns.
-	r.updateHistory(k, func(h *keyHistory) { h.manual = true })
+	r.updateHistory(k, func(h *keyHistory) { h.requeued = time.Now() })
 	if err := r.controller.Requeue(k); err != nil {
-		r.updateHistory(k, func(h *keyHistory) { h.manual = false })
+		r.updateHistory(k, func(h *keyHistory) { h.requeued = time.Time{} })
 		if errors.Is(err, telemetry.ErrNotWorking) {
 			// This process is not the leader for the key, or its Lease is late.
 			return elsewhere
@@ -104,7 +109,7 @@ func canRunSooner(k *keyEntry) bool {
 	switch k.State {
 	case queued:
 		return k.Class != workqueue.Urgent.String()
-	case running, abandoned, skipped:
+	case running, abandoned, skipped, filterFailed, unfinished:
 		return false
 	}
 	return true

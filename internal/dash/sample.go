@@ -55,7 +55,7 @@ func (s *samples) all() []sample {
 }
 
 // takeSamples takes a sample every sampleInterval until ctx ends, and then
-// marks the controller as stopped. It also calls forgetDeleted every
+// marks the controller as stopped. It also forgets deleted objects every
 // sweepInterval, which saves that task a goroutine of its own.
 func (r *recorder) takeSamples(ctx context.Context) {
 	lastSweep := time.Now()
@@ -64,6 +64,7 @@ func (r *recorder) takeSamples(ctx context.Context) {
 		if time.Since(lastSweep) >= sweepInterval {
 			lastSweep = time.Now()
 			r.forgetDeleted(lastSweep)
+			r.pruneSuccesses()
 		}
 	}, sampleInterval, ctx.Done())
 

@@ -32,8 +32,11 @@ type controllerSnapshot struct {
 	fights      []telemetry.Fight  // objects in which another writer undoes its changes
 	moves       []membership.Move  // the last changes of the holders of its Leases
 
-	// isFull is set if the snapshot has objects, keys, keyIndex and the names in
-	// failures: see fullSnapshot.
+	isStopping bool // the controller is stopping, or has stopped
+	isDryRun   bool
+
+	// isFull is set if the snapshot has objects, keys, keyIndex, succeeded and the
+	// names in failures: see fullSnapshot.
 	isFull bool
 	// objects holds the keys of all cached objects of the controller's own kind.
 	objects []watch.Key
@@ -58,9 +61,10 @@ type controllerSnapshot struct {
 	missingButActive map[watch.Key]bool
 
 	// These come from the recorder's histories.
-	lastRuns map[watch.Key]*finishedRun // the last run of each key
-	frequent map[watch.Key]int          // runs in the last minute, if at least frequentRuns
-	looping  []watch.Key                // whose last run was in a long loop, but not slowed down
+	succeeded keySet                     // the keys whose last run has succeeded
+	lastRuns  map[watch.Key]*finishedRun // the last run of each key
+	frequent  map[watch.Key]int          // runs in the last minute, if at least frequentRuns
+	looping   []watch.Key                // whose last run was in a long loop, but not slowed down
 }
 
 // missingObjectOf names an object that the reconcile of k has tried to read but
@@ -158,13 +162,17 @@ func (r *recorder) dropOutdatedSnapshot() {
 // takeSnapshot returns a new snapshot of the controller.
 func (r *recorder) takeSnapshot(now time.Time, isFull bool) *controllerSnapshot {
 	// Read the objects before the keys. Otherwise an object that is added in
-	// between would have no key, and seem to be done.
+	// between would have no key, and seem to be idle.
 	var objects []watch.Key
 	if isFull {
 		objects = slices.Collect(r.controller.Objects)
 	}
 	status := r.controller.Status()
 	keys := r.controller.Keys()
+	isStopping := r.isStopping()
+	if isStopping {
+		keys = statesWhileStopping(keys)
+	}
 
 	snap := &controllerSnapshot{
 		time:        now,
@@ -173,6 +181,8 @@ func (r *recorder) takeSnapshot(now time.Time, isFull bool) *controllerSnapshot 
 		stuck:       status.Stuck,
 		fights:      status.Fights,
 		moves:       status.Replicas.Moves,
+		isStopping:  isStopping,
+		isDryRun:    status.DryRun,
 		objects:     objects,
 		isFull:      isFull,
 		status: dashapi.Controller{
@@ -184,6 +194,7 @@ func (r *recorder) takeSnapshot(now time.Time, isFull bool) *controllerSnapshot 
 			AllBusySince: status.AllBusySince,
 			ForeignQueue: status.ForeignQueue,
 			LengthOnly:   status.LengthOnly,
+			RunsProgram:  status.RunsProgram,
 		},
 	}
 	if tracker, ok := r.controller.(telemetry.ReadTracker); ok {
@@ -251,7 +262,7 @@ func (r *recorder) addKeys(
 
 	// Another library's queue may reveal only its length. Then the keys above do
 	// not tell how many are queued, nor since when.
-	if status.LengthOnly {
+	if status.LengthOnly && !s.isStopping {
 		doc.Keys.Queued = status.Queue.Queued
 		doc.OldestQueued = time.Time{}
 	}
@@ -314,6 +325,10 @@ type runSummary struct {
 func (r *recorder) addRuns(snap *controllerSnapshot) map[watch.Key]runSummary {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	if snap.isFull {
+		snap.succeeded = r.successes.all()
+	}
 
 	snap.frequent = map[watch.Key]int{}
 	snap.lastRuns = make(map[watch.Key]*finishedRun, len(r.keys))

@@ -9,6 +9,8 @@ import {
   duration,
   encodePath,
   errorText,
+  failedKeys,
+  isLeaving,
   icon,
   link,
   qualifiedTitle,
@@ -30,36 +32,25 @@ import {
 import { keyView, noKeyView } from './key.js';
 import { informersView } from './informers.js';
 import { enter, here, restoreScroll, returnTo } from './place.js';
+import { readSetting, saveSetting } from './settings.js';
 
 const $ = selector => document.querySelector(selector);
 
-// ---- Settings. They stay in the browser, but the token stays only in its tab.
-
-const readSetting = (name, where = localStorage) => {
-  try {
-    return where.getItem(`hark.${name}`) || '';
-  } catch {
-    return '';
-  }
-};
-const saveSetting = (name, value, where = localStorage) => {
-  try {
-    where.setItem(`hark.${name}`, value);
-  } catch {
-    // The browser may refuse to store it, and the page works without it.
-  }
-};
+// ---- Settings
 
 language.now = readSetting('language') || (navigator.language.startsWith('zh') ? 'zh' : 'en');
 let theme = readSetting('theme') || 'auto';
 let shortcuts = readSetting('shortcuts') !== 'off';
+
+// tokenIn accepts a token, or the whole address that the program prints.
+const tokenIn = text => text.split('#token=').at(-1).trim();
 
 // takeToken moves the token out of the address. The one that the program prints
 // ends in #token=…, and opening it in this tab does not load the page again.
 function takeToken() {
   if (!location.hash.startsWith('#token=')) return;
 
-  saveSetting('token', location.hash.slice('#token='.length), sessionStorage);
+  saveSetting('token', tokenIn(location.hash));
   history.replaceState(null, '', location.pathname + location.search);
 }
 
@@ -166,7 +157,6 @@ function header(at) {
 }
 
 function tabs(at, state) {
-  const failedKeys = c => (c.keys.parked || 0) + (c.keys.failing || 0) + (c.keys.abandoned || 0);
   const problems = {
     keys: state?.controllers.reduce((sum, c) => sum + failedKeys(c), 0),
     informers: state?.informers.filter(i => tone(i.state)).length,
@@ -184,7 +174,15 @@ function tabs(at, state) {
 function connectionStatus({ state, status }) {
   if (status === 'connecting') return t('connecting');
   if (status === 'lost') return html`<span class="bad">${icon('silent')} ${t('lost')}</span>`;
-  return html`${icon('live')} ${t('live')} <span class="soft time">${clock(state.time)}</span>`;
+
+  const phase = programPhase(state.controllers);
+  return html`${icon(phase)} ${t(phase)} <span class="soft time">${clock(state.time)}</span>`;
+}
+
+// programPhase is live unless all controllers are stopping or have stopped.
+function programPhase(controllers) {
+  if (!controllers.length || !controllers.every(isLeaving)) return 'live';
+  return controllers.some(c => c.state === 'stopping') ? 'stopping' : 'stopped';
 }
 
 let focusNext = ''; // what gets the focus once it is there
@@ -281,7 +279,7 @@ function openDialog(markup, submit) {
 // confirmRequeue asks whether to requeue keys, given as {id, state}. It asks
 // for the token, too, if there is none or it is wrong.
 function confirmRequeue(keys) {
-  const knownToken = readSetting('token', sessionStorage);
+  const knownToken = readSetting('token');
   openDialog(requeueForm(keys, knownToken), form => submitRequeue(form, keys, knownToken));
 }
 
@@ -310,12 +308,12 @@ function requeueEffect(keys) {
 }
 
 async function submitRequeue(form, keys, knownToken) {
-  const token = form.token.value.trim() || knownToken;
+  const token = tokenIn(form.token.value) || knownToken;
   const ids = keys.map(k => k.id);
 
   try {
     const { requeued, left = [] } = await requeue(ids, token);
-    saveSetting('token', token, sessionStorage);
+    saveSetting('token', token);
     picked.clear();
 
     toast(html`${t('requeued', { n: requeued })}${left.length > 0 && refusal(left)}`);

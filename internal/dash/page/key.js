@@ -11,11 +11,14 @@ import {
   clock,
   displayName,
   duration,
+  editOf,
+  hasSucceeded,
   icon,
   isOnlyTerminating,
   keyState,
   link,
   loopFacts,
+  mainCause,
   namespacedName,
   note,
   outcome,
@@ -67,7 +70,7 @@ const informersLink = text => html`<a href="${link('informers')}">${text}</a>`;
 
 function summary(k, controller, mayRequeue) {
   const headline = explain(k, controller, mayRequeue);
-  const isStillFailing = k.failing && k.state === 'queued';
+  const isStillFailing = k.failing && (k.state === 'queued' || k.state === 'unfinished');
   const error = k.error && html`<code>${k.error}</code>`;
 
   return html`<div class="answer ${summaryTone(k)}-edge"><p><b>${headline}</b></p>
@@ -177,6 +180,12 @@ function explain(k, controller, mayRequeue) {
       return t(k.holder ? 'isElsewhere' : 'isVacant', k);
     case 'abandoned':
       return t('isAbandoned');
+    case 'unfinished':
+      return t('isUnfinished');
+    case 'filter-failed':
+      return t('hasFilterFailed');
+    case 'dry-run':
+      return t('isDryRun');
     case 'parked':
       return t('isParked', values);
     case 'scheduled':
@@ -233,6 +242,7 @@ function steps(k) {
     list.push(step('not-started', t('not-started'), detail));
   }
   if (k.state === 'waiting') list.push(step('waiting', t('waiting')));
+  if (k.state === 'unfinished') list.push(step('unfinished', t('unfinished')));
   if (k.state === 'skipped') list.push(step('skipped', t('dropped')));
 
   const remaining = [...order.slice(reached.length), 'succeeded'];
@@ -240,10 +250,11 @@ function steps(k) {
 }
 
 function resultStep(k) {
-  if (wasNotReady(k)) return step('not-ready', t('not-ready'));
-  if (k.tries) return step('failed', t('failed'), t('times', { n: k.tries }));
-  if (k.error && k.state !== 'waiting') return step('failed', t('failed'));
-  return step('done', t('succeeded'), after(k.steps.ended));
+  const [last] = k.runs;
+  if (hasSucceeded(last)) return step('done', t('succeeded'), after(k.steps.ended));
+  if (last?.outcome === 'interrupted') return step('stopped', t('interrupted'));
+  if (['not-ready', 'dry-run'].includes(last?.outcome)) return step(last.outcome, t(last.outcome));
+  return step('failed', t('failed'), k.tries && t('times', { n: k.tries }));
 }
 
 function stepsAfterRun(k) {
@@ -254,6 +265,7 @@ function stepsAfterRun(k) {
     list.push(step(k.state, t('nextRun'), detail));
   }
   if (k.state === 'waiting') list.push(step('waiting', t('waiting')));
+  if (k.state === 'unfinished') list.push(step('unfinished', t('unfinished')));
   if (k.state === 'parked') list.push(step('parked', t('noNextRun'), t('untilChange')));
   return list;
 }
@@ -272,28 +284,34 @@ const after = seconds =>
   seconds < 0.00005 ? t('atOnce') : t('afterAge', { age: duration(seconds) });
 const stepName = step => t(step === 'queued' ? 'enqueued' : step);
 
-// opened.run is the newest run with a diff, which is shown unfolded. It is
-// chosen when another key is shown, so later runs do not unfold by themselves.
+// opened.run is the run that is unfolded at first: that of the newest edit, or else
+// the newest with a diff. It is chosen when another key is shown, so a later run
+// unfolds by itself only if it is for an edit of the key's own object.
 let opened = {};
 
 function runs(k) {
-  const hasDiff = run => run.causes?.some(cause => cause.diff?.length);
-  if (opened.id !== k.id) opened = { id: k.id, run: k.runs.find(hasDiff) };
+  const hasDiff = cause => cause?.diff?.length > 0;
+  const ownEdit = k.runs.find(run => hasDiff(editOf(run, k.id)));
+  if (opened.id !== k.id) {
+    const edit = ownEdit ?? k.runs.find(run => hasDiff(editOf(run)));
+    opened = { id: k.id, run: edit ?? k.runs.find(run => run.causes?.some(hasDiff)) };
+  }
 
-  return k.runs.map(runView);
+  return k.runs.map(run =>
+    runView(run, k.id, run === ownEdit || run.started === opened.run?.started),
+  );
 }
 
-function runView(run) {
+function runView(run, id, isOpen) {
   if (run.gap) return html`<p class="gap soft">${t('moreRuns', { n: run.gap })}</p>`;
 
-  const isOpen = run.started === opened.run?.started;
   const moreCauses = run.causes?.length > 1 && html` ${soft(`+${run.causes.length - 1}`)}`;
   const waited = !run.waitUnknown && t('waitedFor', { age: duration(run.waited) });
   const error = run.error && html`<p class="error">${run.error}</p>`;
 
   return html`<details class="run" data-key="${run.started}" ${isOpen && html`open`}>
     <summary>${soft(clock(run.started))} ${outcome(run)}
-      <span class="cause">${causeSummary(run.causes?.[0])}${moreCauses}</span>
+      <span class="cause">${causeSummary(mainCause(run, id))}${moreCauses}</span>
       <span class="num soft">${waited}</span>
       <span class="num">${t('ranFor', { age: duration(run.duration) })}</span></summary>
     <div class="inside"><ul>${run.causes?.map(causeView)}</ul>${error}</div></details>`;
@@ -338,7 +356,7 @@ function yaml(text) {
   if (lines.length > 1000) return text;
 
   return lines.map(line => {
-    const [, name, rest] = line.match(/^((?:[\s-]*[^\s:"'][^:]*:(?=\s|$))?)(.*)$/);
+    const [, name, rest] = line.match(/^((?:[\s-]*[^\s:"'][^:]*:(?=\s|$))?)(.*)$/s);
     return html`<i>${name}</i>${rest}\n`;
   });
 }

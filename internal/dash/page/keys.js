@@ -35,11 +35,14 @@ const states = [
   'retrying',
   'parked',
   'abandoned',
+  'filter-failed',
+  'unfinished',
   'not-ready',
   'waiting',
   'missing-object',
   'scheduled',
   'done',
+  'dry-run',
   'skipped',
   'elsewhere',
 ];
@@ -60,7 +63,7 @@ export function keysView({ data, url }, filters, state, mayRequeue) {
   const rows = updateRows(data.keys, url);
   const list = rows.length
     ? [table(rows, data, filters, mayRequeue), pagination(data, filters)]
-    : emptyList(data);
+    : emptyList(data, filters, state);
 
   const controllers = state.controllers.map(c => c.name);
   const isCurrent = url === keysURL(filters);
@@ -88,9 +91,15 @@ function failureFilter(filters) {
   return html`<p class="soft failure">${t('oneFailure')} <a href="${href}">${t('anyFailure')}</a></p>`;
 }
 
-function emptyList(data) {
-  if (!data.total) return html`<p class="empty">${t('noKeys')}</p>`;
-  return html`<p class="empty">${t('noMatch')} <a href="${link('keys')}">${t('clear')}</a></p>`;
+function emptyList(data, filters, { controllers }) {
+  const message = (text, more) => html`<p class="empty">${t(text)} ${more}</p>`;
+  const linkTo = (text, filters) => html`<a href="${link('keys', filters)}">${t(text)}</a>`;
+
+  if (data.matched) return message('noMoreKeys', linkTo('firstPage', firstPage(filters)));
+  if (data.total) return message('noMatch', linkTo('clear'));
+
+  const mayLackWrapper = controllers.every(c => c.foreignQueue);
+  return message('noKeys', mayLackWrapper && t('needsWrapper'));
 }
 
 function readOnlyHint(state) {

@@ -10,10 +10,12 @@ import {
   clock,
   displayName,
   duration,
+  failedKeys,
   icon,
   keyLink,
   link,
   loopFacts,
+  mainCause,
   note,
   outcome,
   qualifiedTitle,
@@ -150,6 +152,7 @@ function explain(alert, state) {
   const affected = state.controllers.filter(c => names.includes(c.name));
   const values = alertValues(alert, names, state);
   const error = alert.error && truncate(alert.error);
+  const runsProgram = state.controllers.some(c => c.runsProgram); // and so has no stacks
 
   const keyPage = link(`keys/${alert.key}`);
   const informersPage = link('informers');
@@ -159,6 +162,8 @@ function explain(alert, state) {
     case 'abandoned':
     case 'parked':
     case 'retrying':
+    case 'unfinished':
+    case 'filter-failed':
     case 'panic': {
       if (alert.key) {
         return { heading: t(`${code}.one`, { key: values.key }), why: error, to: keyPage };
@@ -167,8 +172,10 @@ function explain(alert, state) {
       const to = link('keys', { failure: alert.failure });
       return { heading: t(`${code}.many`, values), why: error, to };
     }
-    case 'stuck':
-      return { heading: t('isStuckKey', { key: values.key }), why: t('stuckWhy'), to: keyPage };
+    case 'stuck': {
+      const why = t(runsProgram ? 'programStuckWhy' : 'stuckWhy');
+      return { heading: t('isStuckKey', { key: values.key }), why, to: keyPage };
+    }
     case 'loop':
       return { heading: t('loops', { key: values.key }), why: loopFacts(alert), to: keyPage };
     case 'looping':
@@ -195,7 +202,7 @@ function explain(alert, state) {
     case 'all-busy': {
       const more = alert.keys - alert.running.length;
       const keys = [...list(alert.running.map(keyLink)), more > 0 && t('andMoreKeys', { n: more })];
-      const why = t(`${code}.why`, { keys });
+      const why = t(runsProgram ? 'programRunsFor' : `${code}.why`, { keys });
       return { heading: t(`${code}.heading`, values), why, to: keysIn('running') };
     }
     case 'slow':
@@ -209,6 +216,14 @@ function explain(alert, state) {
     case 'missing-object':
       if (alert.key) return { heading: t('lacksOne', values), why: t('lacksWhy'), to: keyPage };
       return { heading: t('lacksMany', values), why: t('lacksSuchAs', values), to: keysIn(code) };
+    case 'stopping': {
+      const { running = 0, unfinished = 0, unreconciled = 0 } = affected[0].keys;
+      const why = t('stoppingWhy', { running, undone: unfinished + unreconciled });
+      const to = keysIn('running,unfinished,unreconciled');
+      return { heading: t('stopping.heading', values), why, to };
+    }
+    case 'dry-run':
+      return { heading: t('dry-run.heading', values), to: keysIn(code) };
     case 'stopped':
     case 'starting':
       return { heading: t(`${code}.heading`, values), to: informersPage };
@@ -321,7 +336,7 @@ const troubleWeight = 1e9;
 const informerWeight = i => (tone(i.state) ? troubleWeight : i.eventsPerSecond || 0);
 
 function controllerWeight(c) {
-  const isInTrouble = tone(c.state) || c.keys.parked || c.keys.failing || c.keys.abandoned;
+  const isInTrouble = tone(c.state) || failedKeys(c) > 0;
   return isInTrouble ? troubleWeight : c.keys.queued || 0;
 }
 
@@ -404,6 +419,8 @@ const countedStates = [
   'failing',
   'parked',
   'abandoned',
+  'filter-failed',
+  'unfinished',
   'not-ready',
   'waiting',
   'missing-object',
@@ -563,6 +580,6 @@ function runRow(run) {
   const waited = cell('waited', run.waitUnknown ? '–' : duration(run.waited));
   return html`<tr data-key="${runID(run)}">
     <td class="soft">${clock(run.ended)}</td><td class="name cut">${keyLink(run.key)}</td>
-    <td class="wide"><span class="cut">${causeSummary(run.causes?.[0])}</span></td>
+    <td class="wide"><span class="cut">${causeSummary(mainCause(run, run.key))}</span></td>
     <td class="c-state">${outcome(run)}</td>${waited}${cell('ran', duration(run.duration))}</tr>`;
 }

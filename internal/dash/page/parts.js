@@ -68,6 +68,9 @@ const shapes = {
   waiting: hourglass,
   'not-ready': hourglass,
   abandoned: cross,
+  unfinished: pause,
+  'filter-failed': cross,
+  'dry-run': dot,
   terminating: hourglass,
   done: check,
   skipped: `${circle}M4.2 4.2l7.6 7.6`,
@@ -81,6 +84,7 @@ const shapes = {
   toCome: dot,
   watching: check,
   listing: download,
+  stopping: pause,
   stopped: pause,
   forbidden: `${circle}M5 8h6`,
   silent: 'M1.5 8h3M11.5 8h3M6 6l4 4M10 6l-4 4',
@@ -116,6 +120,8 @@ const tones = {
   stale: 'bad',
   waiting: 'warn',
   abandoned: 'bad',
+  unfinished: 'warn',
+  'filter-failed': 'bad',
   'all-stuck': 'bad',
   fight: 'warn',
   'lease-unusable': 'warn',
@@ -158,10 +164,12 @@ export const stateLabel = (state, text = displayName(state)) =>
   html`<span class="${tone(state)}">${icon(state)} ${text}</span>`;
 export const displayName = state => (hasText(state) ? t(state) : state);
 
+export const hasSucceeded = run => run?.outcome === 'succeeded' || run?.outcome === 'requeued';
+
 // outcome is the result of a run in a word.
 export function outcome(run) {
-  if (run.outcome === 'not-ready') return stateLabel(run.outcome);
-  if (!run.error) return stateLabel('done', t('succeeded'));
+  if (run.outcome === 'not-ready' || run.outcome === 'dry-run') return stateLabel(run.outcome);
+  if (hasSucceeded(run)) return stateLabel('done', t('succeeded'));
   if (run.outcome === 'interrupted') return stateLabel('stopped', t('interrupted'));
   return run.try ? stateLabel('failed', t('failedTry', { n: run.try })) : stateLabel('failed');
 }
@@ -191,6 +199,16 @@ function qualifier(id) {
 }
 
 const controllerOf = id => live.state.controllers.find(c => c.name === splitID(id).controller);
+
+// isLeaving tells whether a controller is stopping or has stopped.
+export const isLeaving = c => c?.state === 'stopping' || c?.state === 'stopped';
+
+// failedKeys counts the keys of a controller that have a failure.
+export const failedKeys = c =>
+  ['parked', 'failing', 'abandoned', 'filter-failed'].reduce(
+    (sum, state) => sum + (c.keys[state] || 0),
+    0,
+  );
 
 // qualifiedTitle is a title that names only one key: Service shop/web.
 export const qualifiedTitle = id => `${qualifier(id)} ${title(id)}`.trimStart();
@@ -225,6 +243,17 @@ export function truncate(text) {
   return html`<span class="ends" title="${text}">${context}${cause}</span>`;
 }
 
+// editOf returns the newest edit among the causes of a run, if there is one. With
+// id, it returns only an edit of that key's own object.
+export function editOf(run, id) {
+  const isOwn = c => namespacedName(c) === title(id) && c.kind === controllerOf(id)?.objectKind;
+  return run.causes?.findLast(c => c.edit && (!id || isOwn(c)));
+}
+
+// mainCause returns the cause that the line of a run shows. An edit tells more than
+// the updates of a status that came before or after it.
+export const mainCause = (run, id) => editOf(run, id) ?? editOf(run) ?? run.causes?.[0];
+
 // causeSummary describes the cause of a run in one line.
 export function causeSummary(cause) {
   if (!cause) return '';
@@ -241,7 +270,7 @@ export function causeSummary(cause) {
 }
 
 // fieldChange shows the first changed field of a cause. If the line is too
-// short, the other parts shrink before the new value does.
+// short, the old value and the beginning of the field's path give way.
 function fieldChange({ kind, by, preceded, diff: [field] }) {
   const [older, newer] = [value(field.old), value(field.new)];
   const values = html`<span class="${older.length > 4 && 'cut old'}">${older}</span>
@@ -250,7 +279,7 @@ function fieldChange({ kind, by, preceded, diff: [field] }) {
 
   return html`<span class="field-change">
     ${preceded && html`<span class="cut soft">${t('preceded')}</span>`}
-    <span class="cut" title="${what}">${what}</span> ${newer.length < 80 && values}
+    <span class="cut path" title="${what}"><bdi>${what}</bdi></span> ${newer.length < 80 && values}
     ${by && html`<span class="cut soft by" title="${by}">${by}</span>`}</span>`;
 }
 
@@ -286,11 +315,17 @@ export function loopFacts({ runs, field, by }) {
 export const isOnlyTerminating = k => k.state === 'done' && k.terminating;
 
 // acceptsRequeue is false for a key whose controller would refuse a requeue,
-// unless that is only because the key is about to run anyway.
+// unless that is only because a retry is under way, and will soon have ended.
 export function acceptsRequeue(k) {
-  const isInactive = ['stopped', 'not-started', 'standby'].includes(controllerOf(k.id)?.state);
-  const isGone = k.state === 'done' && k.absent;
-  return !isInactive && !isGone && !['elsewhere', 'abandoned', 'skipped'].includes(k.state);
+  const controller = controllerOf(k.id);
+  const isInactive =
+    isLeaving(controller) || ['not-started', 'standby'].includes(controller?.state);
+  const isGone = k.absent && ['done', 'dry-run'].includes(k.state);
+  const isBusy = k.stuck || (k.state === 'running' && !k.failing);
+  const hasNoRun = ['elsewhere', 'abandoned', 'skipped', 'filter-failed', 'unfinished'].includes(
+    k.state,
+  );
+  return !(isInactive || isGone || isBusy || hasNoRun);
 }
 
 // keyState is the state of a key in a word. A key that waits or runs after a

@@ -84,11 +84,15 @@ const texts = {
   elsewhere: ['Not handled here', '非本进程处理'],
   'not-ready': ['Not ready yet', '尚未就绪'],
   abandoned: ['Given up', '已放弃'],
+  unfinished: ['Left undone', '未完成'],
+  'filter-failed': ['Filter failed', '过滤出错'],
+  'dry-run': ['Dry run', '试运行'],
   standby: ['Standing by', '待命中'],
   standbyFor: ['Standing by: {others} {o:works|work}', '待命中：{others} 在工作'],
   'no-worker': ['Not working', '未在工作'],
   watching: ['Watching', '监听中'],
   listing: ['Listing', '正在列出'],
+  stopping: ['Stopping', '正在停止'],
   stopped: ['Stopped', '已停止'],
   forbidden: ['Forbidden', '无权限'],
   unauthorized: ['Unauthorized', '凭据无效'],
@@ -199,7 +203,17 @@ const texts = {
     'If the work is not that slow, open a key for its stack: {keys}',
     '如果任务本不该这么慢，请点开 key 查看调用栈：{keys}',
   ],
+  programRunsFor: ['The program is running for {keys}', '程序正在处理 {keys}'],
   runsLong: ['The reconcile of {key} has been running for {age}', '{key} 的调谐已运行 {age}'],
+  'stopping.heading': ['{controllers} is stopping', '{controllers} 正在停止'],
+  stoppingWhy: [
+    'It waits for {running} running {running:key|keys}, and leaves {undone} undone.',
+    '正在等待 {running} 个运行中的 key，另有 {undone} 个不再处理。',
+  ],
+  'dry-run.heading': [
+    '{controllers}: this is a dry run, so the program is not run',
+    '{controllers}：当前是试运行，不会真正运行程序',
+  ],
   'stopped.heading': ['{controllers} has stopped', '{controllers} 已停止'],
   'not-elected.heading': [
     '{controllers} has not started: this replica is not the leader',
@@ -308,6 +322,16 @@ const texts = {
     '{n} {n:key is|keys are} failing and will be retried',
     '{n} 个 key 失败，正在重试',
   ],
+  'unfinished.one': [
+    '{key} has failed, and this process does not retry it',
+    '{key} 失败，本进程不再重试',
+  ],
+  'unfinished.many': [
+    '{n} {n:key has|keys have} failed, and this process does not retry {n:it|them}',
+    '{n} 个 key 失败，本进程不再重试',
+  ],
+  'filter-failed.one': ['--when has failed for {key}', '--when 对 {key} 求值失败'],
+  'filter-failed.many': ['--when has failed for {n} {n:key|keys}', '--when 对 {n} 个 key 求值失败'],
   'panic.one': ['{key} panics when it runs', '{key} 运行时发生 panic'],
   'panic.many': [
     '{n} {n:key panics|keys panic} when {n:it runs|they run}',
@@ -317,6 +341,10 @@ const texts = {
   stuckWhy: [
     'Its reconcile does not return, and blocks a worker. Its page has the stack.',
     '调谐一直没有返回，占着一个 worker。点开可查看调用栈。',
+  ],
+  programStuckWhy: [
+    'The program does not end, and blocks a worker.',
+    '程序一直没有退出，占着一个 worker。',
   ],
   andMoreKeys: [' (and {n} more {n:key|keys})', '（另有 {n} 个 key）'],
   andOtherErrors: [
@@ -485,9 +513,11 @@ const texts = {
     '这里只列出概览中某一个问题涉及的 key。',
   ],
   anyFailure: ['Remove this filter', '取消此筛选'],
-  noKeys: [
-    'No keys are known. Under controller-runtime, only a controller with harkctrl.Wrap shows its objects.',
-    '没有已知的 key。在 controller-runtime 下，只有使用 harkctrl.Wrap 的控制器才会显示对象。',
+  noMoreKeys: ['No further keys.', '后面没有 key 了。'],
+  noKeys: ['No keys are known.', '没有已知的 key。'],
+  needsWrapper: [
+    'Under controller-runtime, only a controller with harkctrl.Wrap shows its objects.',
+    '在 controller-runtime 下，只有使用 harkctrl.Wrap 的控制器才会显示对象。',
   ],
   select: ['Select {key}', '选择 {key}'],
   selectAll: ['Select all shown', '选择显示的全部 key'],
@@ -513,6 +543,18 @@ const texts = {
   isAbandoned: [
     'Not reconciled: this process has given up, and does not try again.',
     '尚未调谐：本进程已放弃，不再重试。',
+  ],
+  isUnfinished: [
+    'Not reconciled: this process is stopping or handing its Lease over, and leaves the key undone.',
+    '尚未调谐：本进程正在停止或交出 Lease，不再处理该 key。',
+  ],
+  hasFilterFailed: [
+    'Not reconciled: --when has failed for the newest change, so the program was not run.',
+    '尚未调谐：--when 对最新的变化求值失败，所以没有运行程序。',
+  ],
+  isDryRun: [
+    'Not reconciled: this is a dry run. Otherwise the program would have run for it.',
+    '尚未调谐：当前是试运行，否则程序会处理它。',
   ],
   isElsewhere: [
     '{holder} holds the Lease of this key. Its dashboard shows the result.',

@@ -141,7 +141,8 @@ type Attention struct {
 	//   - with a Lease: no-worker, or lease-unusable if another process works
 	//     but this one could not take over
 	//   - with a controller: all-stuck, behind, overrun
-	//   - with failing keys: panic, abandoned, parked, retrying
+	//   - with failing keys: panic, abandoned, parked, retrying, unfinished (the
+	//     process is stopping), filter-failed
 	//   - with keys that have waited some seconds for a cache or the server:
 	//     waiting
 	//   - with one key: stuck, loop (its own writes keep triggering it), fight
@@ -149,7 +150,7 @@ type Attention struct {
 	//
 	// The codes of notices are:
 	//
-	//   - stopped, starting, not-elected, taking-over, unobserved
+	//   - stopping, stopped, starting, not-elected, taking-over, unobserved, dry-run
 	//   - all-busy, slow, catching-up, backlog, missing-object
 	//   - looping, or changing if it is not known whose writes cause the runs
 	//   - frequent, for a key with very many Runs in the last minute
@@ -184,8 +185,8 @@ type Attention struct {
 	// names and IDs.
 	Error string    `json:"error,omitempty"`
 	Since time.Time `json:"since,omitzero"`
-	// Failure is set for "panic", "abandoned", "parked" and "retrying". As a
-	// parameter of api/keys, it selects the keys that Keys counts.
+	// Failure is set for the problems of failing keys. As a parameter of api/keys,
+	// it selects the keys that Keys counts.
 	Failure string `json:"failure,omitempty"`
 
 	// PerSecond holds the rates that led to the code "behind" or "catching-up".
@@ -313,6 +314,7 @@ type Controller struct {
 	// State is not-started, idle, keeping-up, catching-up, behind, all-busy,
 	// all-stuck, stopped, or one of these:
 	//
+	//   - stopping: it has been asked to stop, and waits for its running keys.
 	//   - backlog: a key has waited for over 10 s, and there is no clear trend.
 	//   - waiting: more keys wait for a cache or the API server than are queued
 	//     or running.
@@ -331,6 +333,8 @@ type Controller struct {
 	// LengthOnly is set if a ForeignQueue reveals only its length, and not which
 	// keys wait or since when.
 	LengthOnly bool `json:"lengthOnly,omitempty"`
+	// RunsProgram is set under "hark run", whose keys have no KeyDetails.Stack.
+	RunsProgram bool `json:"runsProgram,omitempty"`
 
 	// Identity is the name of this process in the Leases of leader election, and
 	// Others names the other processes that hold one. A dashboard shows only the
@@ -395,12 +399,16 @@ type KeyCounts struct {
 	Skipped   int `json:"skipped,omitempty"`
 	Elsewhere int `json:"elsewhere,omitempty"`
 
-	// These two states occur only with Controller.ForeignQueue.
+	Unfinished   int `json:"unfinished,omitempty"`
+	FilterFailed int `json:"filter-failed,omitempty"`
+	DryRun       int `json:"dry-run,omitempty"`
 	Unreconciled int `json:"unreconciled,omitempty"`
-	Outdated     int `json:"outdated,omitempty"`
+	// Outdated occurs only with Controller.ForeignQueue.
+	Outdated int `json:"outdated,omitempty"`
 
 	// Failing is not a state. It counts the keys that have failed since their
-	// last success and are not parked. They may be retrying, queued or running.
+	// last success and are not parked. They may be retrying, queued, running or
+	// unfinished.
 	Failing int `json:"failing,omitempty"`
 	// Stuck is not a state. It counts the running keys that have Key.Stuck.
 	Stuck int `json:"stuck,omitempty"`
@@ -451,7 +459,9 @@ type Requeued struct {
 //   - running: the key is being reconciled.
 //   - queued: the key is already queued as urgent.
 //   - elsewhere: this process is not the leader for the key.
-//   - abandoned, skipped: the controller has no run for a key in this state.
+//   - stopping: the controller is stopping, or has stopped.
+//   - abandoned, skipped, filter-failed, unfinished: the controller has no run for
+//     a key in this state.
 //   - unknown: there is no such key.
 //   - the text of any other error that the controller returned.
 type LeftKey struct {

@@ -18,10 +18,11 @@ type Key struct {
 	// the leader for the key. It names the leader, if one is known.
 	Holder string `json:"holder,omitempty"`
 
-	// State is "done", "not-ready", or a telemetry.State such as "running",
-	// "queued" or "parked" (failed, and not retried until something changes). A
-	// key is not ready while it waits for a retry that its last run has asked for
-	// without failing.
+	// State is "done", "dry-run", "not-ready", or a telemetry.State such as
+	// "running", "queued" or "parked" (failed, and not retried until something
+	// changes). A key is done only if its last run has succeeded, and "dry-run"
+	// replaces that under "hark run --dry-run". A key is not ready while it waits
+	// for a retry that its last run has asked for without failing.
 	State string    `json:"state"`
 	Since time.Time `json:"since,omitzero"`
 	// Failing is set from a failure until the next success, even while the key is
@@ -92,7 +93,7 @@ type KeyDetails struct {
 	// Ahead is the number of queued keys that are expected to run before this one.
 	Ahead int `json:"ahead,omitempty"`
 	// Changed is set if the object changed after its last finished run began.
-	// It is used only if the queue is not Hark's: see Controller.ForeignQueue.
+	// It is used only with a Controller.ForeignQueue, and once the controller stops.
 	Changed bool `json:"changed,omitempty"`
 	// FrequentRuns is the number of runs in the last minute, if there were very
 	// many.
@@ -218,7 +219,8 @@ type Run struct {
 
 	// Absence says why the run had no object: deleted, unselected or "not found".
 	Absence string `json:"absence,omitempty"`
-	// Outcome is succeeded, requeued, not-ready, retried, parked or interrupted.
+	// Outcome is succeeded, requeued, dry-run, not-ready, retried, parked or
+	// interrupted.
 	Outcome string  `json:"outcome,omitempty"`
 	Error   string  `json:"error,omitempty"`
 	Causes  []Cause `json:"causes,omitempty"`
@@ -260,6 +262,9 @@ type Cause struct {
 	// By is the field manager that made the change, or "" if that is not known.
 	By   string    `json:"by,omitempty"`
 	Time time.Time `json:"time,omitzero"`
+	// Edit is set if the change is more than an update of the status, and is not
+	// known to be the controller's own. A person may have made it.
+	Edit bool `json:"edit,omitempty"`
 	// Merged counts further changes that are merged into this one.
 	Merged int `json:"merged,omitempty"`
 	// Diff lists the first changed fields. It is absent if the dashboard had to

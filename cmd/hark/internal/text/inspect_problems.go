@@ -50,6 +50,12 @@ var (
 	AttentionRetrying = message(
 		"{keys} {keys:key is|keys are} failing and will be retried",
 		"{keys} 个 key 失败，正在重试")
+	AttentionUnfinished = message(
+		"{keys} {keys:key has|keys have} failed, and this process does not retry {keys:it|them}",
+		"{keys} 个 key 失败，本进程不再重试")
+	AttentionFilterFailed = message(
+		"--when has failed for {keys} {keys:key|keys}",
+		"--when 对 {keys} 个 key 求值失败")
 	AttentionPanic = message("{keys} {keys:key|keys} panicked", "{keys} 个 key 运行时 panic")
 
 	AttentionStuck = message(
@@ -102,6 +108,11 @@ var (
 // A controller is not running, or is not fully shown.
 var (
 	NoticeStopped = message("{controllers} has stopped", "{controllers} 已停止")
+
+	NoticeStopping = message("{controllers} is stopping", "{controllers} 正在停止")
+	NoticeDryRun   = message(
+		"{controllers}: this is a dry run, so the program is not run",
+		"{controllers}：当前是试运行，不会真正运行程序")
 
 	NoticeStarting = message(
 		"{controllers} has not started: it waits for its caches to sync",
@@ -160,6 +171,10 @@ var (
 	OneKeyRetrying = message("{key} is failing and will be retried", "{key} 失败，正在重试")
 	OneKeyPanics   = message("{key} panics when it runs", "{key} 运行时 panic")
 
+	OneKeyFilterFailed = message("--when has failed for {key}", "--when 对 {key} 求值失败")
+	OneKeyUnfinished   = message(
+		"{key} has failed, and this process does not retry it",
+		"{key} 失败，本进程不再重试")
 	OneKeyMissesObject = message(
 		"{key} tried to read {object}, which is not in the cache",
 		"{key} 读取的 {object} 不在缓存中")

@@ -108,6 +108,8 @@ var headlines = map[string]text.Message{
 	"parked":         text.AttentionParked,
 	"abandoned":      text.AttentionAbandoned,
 	"retrying":       text.AttentionRetrying,
+	"unfinished":     text.AttentionUnfinished,
+	"filter-failed":  text.AttentionFilterFailed,
 	"panic":          text.AttentionPanic,
 	"stuck":          text.AttentionStuck,
 	"behind":         text.AttentionBehind,
@@ -121,6 +123,8 @@ var headlines = map[string]text.Message{
 
 	// Notices.
 	"stopped":        text.NoticeStopped,
+	"stopping":       text.NoticeStopping,
+	"dry-run":        text.NoticeDryRun,
 	"unobserved":     text.NoticeUnobserved,
 	"starting":       text.NoticeStarting,
 	"not-elected":    text.NoticeNotElected,
@@ -143,6 +147,8 @@ var headlinesOfOneKey = map[string]text.Message{
 	"parked":         text.OneKeyParked,
 	"abandoned":      text.OneKeyAbandoned,
 	"retrying":       text.OneKeyRetrying,
+	"unfinished":     text.OneKeyUnfinished,
+	"filter-failed":  text.OneKeyFilterFailed,
 	"panic":          text.OneKeyPanics,
 	"missing-object": text.OneKeyMissesObject,
 }
