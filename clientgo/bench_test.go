@@ -27,9 +27,9 @@ func cacheAfterDeletions(b *testing.B, deletions int) coreinformers.ConfigMapInf
 		rig.Must(b, server.Preload(contract.Object(fmt.Sprintf("web-%d=%d", n, n/10))))
 	}
 
-	client := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(server.Config()))
+	client := kubernetes.NewForConfigOrDie(server.Config())
 	factory := informers.NewSharedInformerFactory(client, 0)
-	rig.Must(b, clientgo.Use(factory, client.CoreV1().ConfigMaps(""), nil))
+	clientgo.Use(factory.Core().V1().ConfigMaps(), client.CoreV1().ConfigMaps)
 	factory.Start(b.Context().Done())
 	b.Cleanup(factory.Shutdown)
 	factory.WaitForCacheSync(b.Context().Done())

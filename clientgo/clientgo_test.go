@@ -2,7 +2,6 @@ package clientgo_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,14 +9,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/sharding"
 	"k8s.io/client-go/informers"
+	coreinformers "k8s.io/client-go/informers/core/v1"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/dropin/generated"
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -72,76 +76,89 @@ func TestUse_neverGoesBackToAnOlderState(t *testing.T) {
 	})
 }
 
-func TestUse_refusesMistakes(t *testing.T) {
-	for _, b := range []contract.Backend{contract.Wrapped[0], contract.Fakes[0]} {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			// The world is on client-go, so its factory has a stock informer for
-			// ConfigMaps.
-			w := contract.NewWorld(t, b, contract.ClientGo)
-			tweak := selecting("a=b", "")
-			w.Build("default", tweak)
-			api := w.Client.CoreV1()
+// isHarks reports whether a factory has Hark's informer for the type of an example.
+func isHarks(factory informers.SharedInformerFactory, example runtime.Object) bool {
+	_, ok := factory.InformerFor(example, nil).(*dropin.SharedIndexInformer)
+	return ok
+}
 
-			for i, c := range []struct {
-				err  error
-				want string
-			}{
-				{
-					clientgo.Use(w.Factory, api.ConfigMaps("default"), tweak),
-					"has an informer for *v1.ConfigMap already",
-				},
-				{clientgo.Use(w.Factory, api.Pods("other"), tweak), `"other", and the factory for "default"`},
-				{
-					clientgo.Use(informers.NewSharedInformerFactory(w.Client, 0), api.Pods("other"), nil),
-					`"other", and the factory for ""`,
-				},
-				{clientgo.Use(w.Factory, api.Pods("other"), tweak), "NewSharedIndexInformer from the factory's InformerFor"},
-				{clientgo.Use(w.Factory, api.Pods("default"), nil), "pass the same function"},
-				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=c", "")), "pass the same function"},
-				{
-					clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "c=d")),
-					"pass the same function",
-				},
-				{clientgo.Use(w.Factory, api.Pods("default"), selecting("a=b", "")), "<nil>"},
-			} {
-				if !strings.Contains(fmt.Sprint(c.err), c.want) {
-					t.Errorf("case %d: %v; want %s", i, c.err, c.want)
-				}
+func TestUse_selectsWhatTheAccessorWould(t *testing.T) {
+	contract.OnBoth(t, contract.Backends, func(w *contract.World) {
+		api := w.Client.CoreV1()
+		w.Put("a=1", "b=2", "kube-system/c=1", "kube-system/d=2")
+		for name, value := range map[string]string{"one": "1", "two": "2"} {
+			node := &corev1.Node{Name: name, Labels: map[string]string{"v": value}}
+			must.Get(api.Nodes().Create(w.Context(), node, metav1.CreateOptions{}))
+		}
+
+		// The program narrows its ConfigMaps in another way than the factory's other kinds.
+		w.Factory = informers.NewSharedInformerFactoryWithOptions(w.Client, 0,
+			informers.WithNamespace("default"), informers.WithTweakListOptions(selecting("v=1", "")))
+		configMaps := coreinformers.New(w.Factory, "kube-system", selecting("v=2", "")).ConfigMaps()
+		nodes := w.Factory.Core().V1().Nodes()
+		if w.IsHark {
+			configMaps = clientgo.Use(configMaps, api.ConfigMaps)
+			nodes = clientgo.Use(nodes, api.Nodes)
+		}
+		stores := []cache.Store{configMaps.Informer().GetStore(), nodes.Informer().GetStore()}
+		w.Start()
+
+		contract.Expect(w, "[kube-system/d] [one]", stores[0].ListKeys(), stores[1].ListKeys())
+		contract.Expect(w, fmt.Sprint(w.IsHark, w.IsHark),
+			isHarks(w.Factory, &corev1.ConfigMap{}), isHarks(w.Factory, &corev1.Node{}))
+	})
+}
+
+// ownAccessor may select other objects than the accessor that it embeds.
+type ownAccessor struct{ coreinformers.PodInformer }
+
+func TestUse_logsAMistakeOnceAndLeavesTheStockInformer(t *testing.T) {
+	type (
+		accessor = coreinformers.PodInformer
+		clients  = typedcorev1.CoreV1Interface
+	)
+	const misfit = "does not fit the first"
+	for name, mistake := range map[string]struct {
+		use    func(accessor, clients)
+		logged string
+	}{
+		"too late": {func(pods accessor, api clients) {
+			pods.Lister()
+			clientgo.Use(pods, api.Pods)
+		}, "already has client-go's informer"},
+		"own accessor": {
+			func(pods accessor, api clients) { clientgo.Use(ownAccessor{pods}, api.Pods) }, "cannot read the options",
+		},
+		"other kind": {func(pods accessor, api clients) { clientgo.Use(pods, api.Secrets) }, misfit},
+		"called":     {func(pods accessor, api clients) { clientgo.Use(pods, api.Pods("default")) }, misfit},
+		"nil":        {func(pods accessor, _ clients) { clientgo.Use(pods, nil) }, misfit},
+		"no namespace": {func(pods accessor, api clients) {
+			clientgo.Use(pods, func() typedcorev1.PodInterface { return api.Pods("") })
+		}, misfit},
+	} {
+		contract.RunInBubble(t, name, func(t *testing.T) {
+			w := contract.NewWorld(t, contract.Plain[0], contract.ClientGo)
+			generated.ForgetLog()
+			pods := w.Factory.Core().V1().Pods()
+			for range 3 {
+				mistake.use(pods, w.Client.CoreV1())
 			}
+
+			informer := pods.Informer()
+			w.Start()
+			contract.Expect(t, "1 false true",
+				w.Logged.TakeCount(mistake.logged), isHarks(w.Factory, &corev1.Pod{}), informer.HasSynced())
 		})
 	}
 }
 
-func TestUse_neverLeavesTheNamespaceOfTheFactory(t *testing.T) {
-	for _, b := range contract.Backends {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
-			api := w.Client.CoreV1()
-			w.Factory = informers.NewSharedInformerFactoryWithOptions(
-				w.Client, 0, informers.WithNamespace("default"))
-
-			// Use cannot refuse a client without a namespace, because that is right
-			// for a cluster-scoped kind such as Node. The informer of ConfigMaps
-			// notices the mistake when it lists an object of another namespace.
-			rig.Must(t, clientgo.Use(w.Factory, api.ConfigMaps(""), nil))
-			rig.Must(t, clientgo.Use(w.Factory, api.Nodes(), nil))
-
-			w.Put("kube-system/a=1")
-			_, err := api.Nodes().Create(t.Context(),
-				&corev1.Node{Name: "node"}, metav1.CreateOptions{})
-			rig.Must(t, err)
-			w.Start()
-			rig.Settle(10 * time.Second)
-
-			kinds := w.Factory.Core().V1()
-			contract.Expect(t, "[] [node]",
-				kinds.ConfigMaps().Informer().GetStore().ListKeys(),
-				kinds.Nodes().Informer().GetStore().ListKeys())
-			contract.Expect(t, "false true",
-				kinds.ConfigMaps().Informer().HasSynced(),
-				w.Logged.TakeCount("a client for that namespace") > 0)
-		})
-	}
+func TestUse_mayBeCalledAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
+		generated.ForgetLog()
+		again := clientgo.Use(w.Factory.Core().V1().ConfigMaps(), w.Client.CoreV1().ConfigMaps)
+		contract.Expect(t, "true 0", again.Informer().GetIndexer() == w.Store, w.Logged.TakeCount("not active"))
+	})
 }
 
 // Shards by UID give an object that is created again to another replica.
@@ -151,7 +168,7 @@ func TestUse_dropsAnObjectWhoseSuccessorIsInAnotherShard(t *testing.T) {
 		Start: "0x0000000000000000",
 		End:   "0x8000000000000000",
 	})
-	for _, b := range contract.Wrapped {
+	for _, b := range contract.Plain {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, contract.Hark)
 			untyped := w.Factory.InformerFor(&corev1.ConfigMap{}, nil)
@@ -188,20 +205,9 @@ func TestUse_logsOnceIfItLacksTheLowPeak(t *testing.T) {
 		w.Start()
 		time.Sleep(time.Hour)
 		want := "0"
-		if w.IsUnwrapped && !w.IsByWrap {
+		if w.IsHark && w.HasWrapperType {
 			want = "1"
 		}
 		contract.Expect(w, want, w.Logged.TakeCount(text))
-	})
-
-	// A wrapper around the client might change objects, so the informer cannot
-	// read its responses even with WrapConfig.
-	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
-		type wrapper struct{ typedcorev1.PodInterface }
-		rig.Must(t, clientgo.Use(w.Factory, wrapper{w.Client.CoreV1().Pods("")}, nil))
-		w.Start()
-		contract.Expect(t, "1 true",
-			w.Logged.TakeCount(text), w.Factory.Core().V1().Pods().Informer().HasSynced())
 	})
 }

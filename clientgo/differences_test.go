@@ -5,6 +5,7 @@ package clientgo_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/testing/contract"
@@ -66,16 +68,18 @@ func TestOrder_aLivingChildLooksLikeAnOrphan(t *testing.T) {
 
 // The client that is passed to Use decides for its kind. Here ConfigMaps keep
 // their order, while Secrets show writes at once.
-func TestOrder_isKeptForAKindWithAClientFromWrapConfig(t *testing.T) {
-	for _, b := range contract.WithOwnWrites {
-		contract.RunInBubble(t, b.Title, func(t *testing.T) {
-			w := contract.NewWorld(t, b, contract.Hark)
-			plain := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(w.Server.Config()))
+func TestOrder_isKeptForAKindWithAClientFromTheOriginalConfig(t *testing.T) {
+	for _, way := range []contract.Implementation{contract.Hark, contract.HarkByWrap} {
+		synctest.Test(t, func(t *testing.T) {
+			w := contract.NewWorld(t, contract.WithOwnWrites[0], way)
+			plain := kubernetes.NewForConfigOrDie(w.Server.Config())
 			w.Factory = informers.NewSharedInformerFactory(w.Client, 0)
-			rig.Must(t, clientgo.Use(w.Factory, plain.CoreV1().ConfigMaps(""), nil))
-			rig.Must(t, clientgo.Use(w.Factory, w.Client.CoreV1().Secrets(""), nil))
+			if w.IsByWrap {
+				w.Factory = harkinformers.Wrap(w.Factory)
+			}
 			kinds := w.Factory.Core().V1()
-			w.Lister = kinds.ConfigMaps().Lister()
+			w.Lister = clientgo.Use(kinds.ConfigMaps(), plain.CoreV1().ConfigMaps).Lister()
+			clientgo.Use(kinds.Secrets(), w.Client.CoreV1().Secrets)
 			startWithLateWatches(w)
 
 			rig.Must(t, w.Server.Create(t.Context(), contract.Object("earlier=1")))
@@ -98,7 +102,7 @@ func TestOrder_aKindThatIsNotPortedIsOvertaken(t *testing.T) {
 		contract.OnBoth(t, contract.Servers, func(w *contract.World) {
 			api := w.Client.CoreV1()
 			if w.IsHark && portsSecrets {
-				rig.Must(w, clientgo.Use(w.Factory, api.Secrets(""), nil))
+				clientgo.Use(w.Factory.Core().V1().Secrets(), api.Secrets)
 			}
 			secrets := w.Factory.Core().V1().Secrets().Informer().GetStore()
 			startWithLateWatches(w)
@@ -200,7 +204,7 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 		}, "false", "true"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			backends := []contract.Backend{contract.Wrapped[0], contract.Fakes[0]}
+			backends := []contract.Backend{contract.Plain[0], contract.Fakes[0]}
 			contract.OnBoth(t, backends, func(w *contract.World) {
 				contract.Expect(w, w.Differs("mutation", c.clientGo, c.hark), contract.DetectorPanics(w.T, func() {
 					w.Put("a=")

@@ -60,7 +60,7 @@ func writeAtRandom(w *contract.World, random *rand.Rand) {
 
 func TestList_returnsThePointersOfTheLister(t *testing.T) {
 	randtest.Run(t, 3, func(t *testing.T, seed uint64) {
-		contract.OnBoth(t, []contract.Backend{contract.Wrapped[0], contract.Fakes[0]}, func(w *contract.World) {
+		contract.OnBoth(t, []contract.Backend{contract.Plain[0], contract.Fakes[0]}, func(w *contract.World) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			w.Start()
 			if w.Server != nil {

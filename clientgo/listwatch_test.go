@@ -249,7 +249,7 @@ func TestListWatch_givesItemsTheKindOfTheirList(t *testing.T) {
 	// The kind of a list may come before or after its items.
 	for _, list := range []listServer{"{" + header + "," + items + "}", "{" + items + "," + header + "}"} {
 		synctest.Test(t, func(t *testing.T) {
-			config := clientgo.WrapConfig(&rest.Config{Host: "example.com", Transport: list})
+			config := &rest.Config{Host: "example.com", Transport: list}
 			lw := clientgo.ListWatch(dynamic.NewForConfigOrDie(config).Resource(contract.ConfigMaps), nil)
 			informer := clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil)
 			go informer.RunWithContext(t.Context())
@@ -268,7 +268,7 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 		"the example is a *v1.Pod, but the client returns *unstructured.Unstructured": &corev1.Pod{},
 		"the example has the kind": secret,
 	} {
-		for _, b := range contract.Wrapped {
+		for _, b := range contract.Plain {
 			contract.RunInBubble(t, b.Title, func(t *testing.T) {
 				w := contract.NewWorld(t, b, contract.Hark)
 				w.Put("a=1")
@@ -284,7 +284,7 @@ func TestListWatch_refusesAnExampleThatDoesNotFit(t *testing.T) {
 
 func TestListWatch_logsThatAWrapperHasNoReadYourWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
 		type wrapper struct{ dynamic.ResourceInterface }
 		lw := clientgo.ListWatch(wrapper{w.Dynamic.Resource(contract.ConfigMaps)}, nil)
 		informer := runInformer(w, clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, 0, nil))

@@ -115,7 +115,7 @@ func TestUse_feedsTheMetricsOfANamedFactory(t *testing.T) {
 
 // Before 0.38, client-go's label for Endpoints is "endpointss".
 func TestUse_labelsItsMetricsAsTheFactoryWould(t *testing.T) {
-	for _, b := range []contract.Backend{contract.Wrapped[0], contract.Fakes[0]} {
+	for _, b := range []contract.Backend{contract.Plain[0], contract.Fakes[0]} {
 		names := map[string][]string{}
 		for _, way := range []string{"client-go", "Use", "Use of a wrapper", "Wrap"} {
 			contract.RunInBubble(t, b.Title+"/"+way, func(t *testing.T) {
@@ -123,14 +123,16 @@ func TestUse_labelsItsMetricsAsTheFactoryWould(t *testing.T) {
 				globalRegistry().take()
 				w.Build("", nil, informers.WithInformerName(newInformerName(w)))
 
-				client := w.Client.CoreV1().Endpoints("")
+				clientOf := w.Client.CoreV1().Endpoints
 				if way == "Use of a wrapper" {
-					client = struct{ typedcorev1.EndpointsInterface }{client}
+					clientOf = func(namespace string) typedcorev1.EndpointsInterface {
+						return struct{ typedcorev1.EndpointsInterface }{w.Client.CoreV1().Endpoints(namespace)}
+					}
 				}
 				if way == "Wrap" {
 					w.Factory = harkinformers.Wrap(w.Factory)
 				} else if way != "client-go" {
-					rig.Must(t, clientgo.Use(w.Factory, client, nil))
+					clientgo.Use(w.Factory.Core().V1().Endpoints(), clientOf)
 				}
 				w.Factory.Core().V1().Endpoints().Informer()
 				w.Start()
@@ -146,7 +148,7 @@ func TestUse_labelsItsMetricsAsTheFactoryWould(t *testing.T) {
 }
 
 func TestNewSharedIndexInformerWithOptions_takesTheOptionsOfClientGo(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		newInformer := cache.NewSharedIndexInformerWithOptions
 		if w.IsHark {
 			newInformer = clientgo.NewSharedIndexInformerWithOptions

@@ -7,11 +7,10 @@ import (
 	"testing"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/kubernetes"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
@@ -25,19 +24,25 @@ import (
 // informer transforms the first objects while the rest of the list is still on its way.
 func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 	for route, isLow := range map[string]struct{ withStreaming, without bool }{
-		"Wrap":                   {true, true},
-		"Use":                    {true, true},
-		"ListWatch":              {true, true},
-		"without WrapConfig":     {true, false},
-		"handwritten":            {true, false},
-		"Use of a wrapper":       {true, false},
-		"ListWatch of a wrapper": {false, false},
+		"Wrap":                       {true, true},
+		"WrapDynamic":                {true, true},
+		"WrapMetadata":               {true, true},
+		"NewFilteredDynamicInformer": {true, true},
+		"Use":                        {true, true},
+		"ListWatch":                  {true, true},
+		"ListWatch, dynamic":         {true, true},
+		"ListWatch, metadata":        {true, true},
+		"handwritten":                {true, false},
+		"Use of a wrapper":           {true, false},
+		"ListWatch of a wrapper":     {false, false},
 	} {
-		for _, b := range contract.Wrapped {
+		for _, b := range contract.Plain {
 			contract.RunInBubble(t, route+"/"+b.Title, func(t *testing.T) {
 				w := contract.NewWorld(t, b, contract.Hark)
 				for n := range 1000 {
-					rig.Must(t, w.Server.Put(rig.ConfigMap(fmt.Sprint("o", n), "text", strings.Repeat("a", 1000))))
+					object := rig.ConfigMap(fmt.Sprint("o", n))
+					object.Annotations = map[string]string{"text": strings.Repeat("a", 1000)}
+					rig.Must(t, w.Server.Put(object))
 				}
 				w.Server.Inject(harktest.Fault{BytesPerSecond: 10_000})
 
@@ -63,29 +68,36 @@ func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 func informerByRoute(w *contract.World, route string) cache.SharedIndexInformer {
 	config := w.Server.Config()
 	config.DisableCompression = true
-	original := kubernetes.NewForConfigOrDie(config)
-	wrapped := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(config)).CoreV1()
+	w.HasWrapperType = strings.HasSuffix(route, "of a wrapper")
+	w.Connect(config)
+	api := w.Client.CoreV1()
+	factory := informers.NewSharedInformerFactory(w.Client, 0)
 
-	client := wrapped.ConfigMaps("")
-	if strings.HasSuffix(route, "of a wrapper") {
-		client = struct{ typedcorev1.ConfigMapInterface }{client}
+	switch route {
+	case "Wrap":
+		return harkinformers.Wrap(factory).Core().V1().ConfigMaps().Informer()
+	case "WrapDynamic":
+		factory := dynamicinformer.NewDynamicSharedInformerFactory(w.Dynamic, 0)
+		return harkinformers.WrapDynamic(factory).ForResource(contract.ConfigMaps).Informer()
+	case "WrapMetadata":
+		factory := metadatainformer.NewSharedInformerFactory(w.Metadata, 0)
+		return harkinformers.WrapMetadata(factory).ForResource(contract.ConfigMaps).Informer()
+	case "NewFilteredDynamicInformer":
+		return harkinformers.NewFilteredDynamicInformer(w.Dynamic, contract.ConfigMaps, "", 0, nil, nil).Informer()
+	case "Use", "Use of a wrapper":
+		return clientgo.Use(factory.Core().V1().ConfigMaps(), api.ConfigMaps).Informer()
 	}
 
 	var lw cache.ListerWatcher
 	switch route {
-	case "Wrap":
-		return harkinformers.Wrap(informers.NewSharedInformerFactory(original, 0)).Core().V1().ConfigMaps().Informer()
-	case "Use", "Use of a wrapper":
-		// The factory's own client need not come from WrapConfig.
-		factory := informers.NewSharedInformerFactory(original, 0)
-		rig.Must(w, clientgo.Use(factory, client, nil))
-		return factory.Core().V1().ConfigMaps().Informer()
-	case "without WrapConfig":
-		lw = clientgo.ListWatch(original.CoreV1().ConfigMaps(""), nil)
+	case "ListWatch, dynamic":
+		lw = clientgo.ListWatch(w.Dynamic.Resource(contract.ConfigMaps), nil)
+	case "ListWatch, metadata":
+		lw = clientgo.ListWatch(w.Metadata.Resource(contract.ConfigMaps), nil)
 	case "handwritten":
-		lw = cache.NewListWatchFromClient(wrapped.RESTClient(), "configmaps", "", fields.Everything())
+		lw = cache.NewListWatchFromClient(api.RESTClient(), "configmaps", "", fields.Everything())
 	default:
-		lw = clientgo.ListWatch(client, nil)
+		lw = clientgo.ListWatch(api.ConfigMaps(""), nil)
 	}
-	return clientgo.NewSharedIndexInformer(lw, &corev1.ConfigMap{}, 0, nil)
+	return clientgo.NewSharedIndexInformer(lw, nil, 0, nil)
 }

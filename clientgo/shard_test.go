@@ -72,7 +72,7 @@ func TestFactory_cachesOnlyItsShard(t *testing.T) {
 
 func TestNewSharedIndexInformerWithOptions_cachesOnlyItsShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
 		w.Informer = clientgo.NewSharedIndexInformerWithOptions(
 			clientgo.ListWatch(w.Client.CoreV1().ConfigMaps(""), nil), &corev1.ConfigMap{},
 			cache.SharedIndexInformerOptions{ShardSelector: halfOfTheNamespaces})

@@ -95,9 +95,9 @@ func TestReadYourWrites_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T)
 func startWithObjectsCalledA(w *contract.World) []cache.Store {
 	core, apps := w.Client.CoreV1(), w.Client.AppsV1()
 	if w.IsHark {
-		rig.Must(w, clientgo.Use(w.Factory, core.Pods(""), nil))
-		rig.Must(w, clientgo.Use(w.Factory, apps.Deployments(""), nil))
-		rig.Must(w, clientgo.Use(w.Factory, core.Namespaces(), nil))
+		clientgo.Use(w.Factory.Core().V1().Pods(), core.Pods)
+		clientgo.Use(w.Factory.Apps().V1().Deployments(), apps.Deployments)
+		clientgo.Use(w.Factory.Core().V1().Namespaces(), core.Namespaces)
 	}
 	stores := []cache.Store{
 		w.Factory.Core().V1().Pods().Informer().GetStore(),

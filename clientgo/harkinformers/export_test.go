@@ -17,6 +17,3 @@ func Kinds() iter.Seq2[schema.GroupVersionResource, runtime.Object] {
 		}
 	}
 }
-
-// ForgetLog lets a test that is repeated see the message that is logged only once.
-func ForgetLog() { loggedTypes.Clear() }

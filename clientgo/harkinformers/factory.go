@@ -1,7 +1,9 @@
-// Package harkinformers puts Hark's informers into client-go's informer factory,
-// with one line:
+// Package harkinformers puts Hark's informers into client-go's informer factories,
+// with one line for each:
 //
 //	factory = harkinformers.Wrap(factory)
+//	dynamicFactory = harkinformers.WrapDynamic(dynamicFactory)
+//	metadataFactory = harkinformers.WrapMetadata(metadataFactory)
 //
 // Your program sees the same objects and events as before, but its cache needs
 // much less memory. Changes to a cached object, which client-go forbids, are lost.
@@ -15,9 +17,7 @@ package harkinformers
 //go:generate go run ./internal/generate kinds_generated.go
 
 import (
-	"fmt"
 	"reflect"
-	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -26,9 +26,7 @@ import (
 	"k8s.io/client-go/informers/internalinterfaces"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/klog/v2"
 
-	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/dropin/generated"
 )
 
@@ -40,8 +38,7 @@ import (
 // Pass the result of one of client-go's constructors, and use only the result of
 // Wrap from then on. Both share their informers, and whoever asks for a kind first
 // decides which informer it gets. The client may be a fake, and is not touched
-// before the start. It does not need clientgo.WrapConfig, but may come from
-// clientgo.ReadYourWrites.
+// before the start. It may come from clientgo.ReadYourWrites.
 //
 // These keep client-go's informer:
 //
@@ -58,23 +55,16 @@ func Wrap(factory informers.SharedInformerFactory) informers.SharedInformerFacto
 	}
 
 	f := &wrappedFactory{SharedInformerFactory: factory}
-	if !f.readOptions() || !canRebuildClients() {
-		logInactive(factory)
+	if !f.readOptions() || !generated.CanCopyClients() {
+		logUnreadable(factory)
 		return factory
 	}
 	return f
 }
 
-// loggedTypes has the types of the factories for which logInactive has logged. A
-// program may make a factory for each of thousands of namespaces.
-var loggedTypes sync.Map
-
-func logInactive(factory any) {
-	name := fmt.Sprintf("%T", factory)
-	if _, wasLogged := loggedTypes.LoadOrStore(name, true); !wasLogged {
-		klog.Background().Info("Hark is not active, because it cannot read the options of the factory or its client; "+
-			"pass harkinformers.Wrap the result of client-go's constructor, or upgrade Hark", "factory", name)
-	}
+func logUnreadable(factory any) {
+	generated.LogInactive(factory, "it cannot read the options of the factory or its client; "+
+		"wrap the result of client-go's constructor, or upgrade Hark")
 }
 
 // wrappedFactory overrides ForResource and the accessors of groups. The embedded
@@ -82,12 +72,8 @@ func logInactive(factory any) {
 type wrappedFactory struct {
 	informers.SharedInformerFactory
 
-	// These have the names that they have in client-go, so that clientgo.Use finds
-	// them, and checks its arguments against them.
 	namespace        string
 	tweakListOptions internalinterfaces.TweakListOptionsFunc
-
-	lending lending
 }
 
 // readOptions copies the options that the embedded factory keeps private. It fails
@@ -112,14 +98,15 @@ func (f *wrappedFactory) ForResource(resource schema.GroupVersionResource) (info
 	if err != nil {
 		return nil, err
 	}
-	return genericInformer{stock}, nil
+	return &genericInformer{GenericInformer: stock}, nil
 }
 
 // informerOf returns the informer of a kind, and adds Hark's if there is none yet.
 func (f *wrappedFactory) informerOf(k *kind) cache.SharedIndexInformer {
 	return f.InformerFor(k.example, func(c kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
-		lw := dropin.Deferred{Make: func() cache.ListerWatcher { return k.source(f, c) }}
-		informer := generated.NewInformer(f.SharedInformerFactory, lw, k.resource, k.example, resync)
+		clientOf := func() any { return k.clientOf(c, f.namespace) }
+		lw := generated.Source(c, k.resource, clientOf, f.tweakListOptions)
+		informer := generated.NewInformer(f.SharedInformerFactory, lw, k.example, resync)
 		informer.AssumeSelectingListers()
 		return informer
 	})
@@ -129,6 +116,9 @@ func (f *wrappedFactory) informerOf(k *kind) cache.SharedIndexInformer {
 // informers with the factory's namespace and selectors, so Hark's can take their
 // place. A program's call of InformerFor never arrives here.
 type accessorFactory struct{ *wrappedFactory }
+
+// StockValue implements generated.Wrapper.
+func (f accessorFactory) StockValue() any { return f.SharedInformerFactory }
 
 func (f accessorFactory) InformerFor(
 	example runtime.Object, newStock internalinterfaces.NewInformerFunc,

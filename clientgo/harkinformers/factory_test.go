@@ -29,6 +29,7 @@ import (
 	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
+	"github.com/gocampus/hark/internal/dropin/generated"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/heaptest"
@@ -57,7 +58,7 @@ func harkInformer(f informers.SharedInformerFactory, example runtime.Object) *dr
 func onBoth(t *testing.T, test func(w *contract.World, newFactory func(...informers.SharedInformerOption))) {
 	for name, way := range map[string]contract.Implementation{"client-go": contract.ClientGo, "Wrap": contract.HarkByWrap} {
 		contract.RunInBubble(t, name, func(t *testing.T) {
-			w := contract.NewWorld(t, contract.Backend{IsUnwrapped: true, IsOld: true}, way)
+			w := contract.NewWorld(t, contract.Backend{IsOld: true}, way)
 			test(w, func(options ...informers.SharedInformerOption) {
 				w.Factory = informers.NewSharedInformerFactoryWithOptions(w.Client, 0, options...)
 				if w.IsHark {
@@ -177,7 +178,7 @@ func TestListers_decodeOnlyWhatMatches(t *testing.T) {
 	// The server has stopped when the lists are measured, so nothing else allocates.
 	var f informers.SharedInformerFactory
 	synctest.Test(t, func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.HarkByWrap)
+		w := contract.NewWorld(t, contract.Plain[0], contract.HarkByWrap)
 		for n := range 1000 {
 			rig.Must(t, w.Server.Put(contract.Object(fmt.Sprint("o", n, "=", n))))
 		}
@@ -321,8 +322,8 @@ func TestWrap_namesAnInformerAsUseDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var names []string
 		for _, w := range []*contract.World{
-			contract.NewWorld(t, contract.Wrapped[0], contract.Hark),
-			contract.NewWorld(t, contract.Backend{IsUnwrapped: true}, contract.HarkByWrap),
+			contract.NewWorld(t, contract.Plain[0], contract.Hark),
+			contract.NewWorld(t, contract.Plain[0], contract.HarkByWrap),
 		} {
 			w.Build("default", nil)
 			w.Start()
@@ -336,7 +337,7 @@ func TestWrap_namesAnInformerAsUseDoes(t *testing.T) {
 func TestWrap_returnsAFactoryThatItCannotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Fakes[0], contract.HarkByWrap)
-		harkinformers.ForgetLog()
+		generated.ForgetLog()
 
 		// These fields must not be taken for client-go's.
 		own := &struct {
@@ -352,13 +353,12 @@ func TestWrap_returnsAFactoryThatItCannotRead(t *testing.T) {
 	})
 }
 
-func TestWrap_letsUseAddSecretsAndCheckItsArguments(t *testing.T) {
+func TestWrap_letsUseAddSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.WithOwnWrites[0], contract.HarkByWrap)
 		w.Build("default", nil)
 		api := w.Client.CoreV1()
-		rig.WantError(t, clientgo.Use(w.Factory, api.Secrets("other"), nil), `the factory for "default"`)
-		rig.Must(t, clientgo.Use(w.Factory, api.Secrets("default"), nil))
+		clientgo.Use(w.Factory.Core().V1().Secrets(), api.Secrets)
 
 		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Hour})
 		w.Start()

@@ -61,25 +61,6 @@ import (
 	"k8s.io/client-go/informers/storagemigration"
 	storagemigrationv1informers "k8s.io/client-go/informers/storagemigration/v1"
 	"k8s.io/client-go/kubernetes"
-	admissionregistrationv1clients "k8s.io/client-go/kubernetes/typed/admissionregistration/v1"
-	appsv1clients "k8s.io/client-go/kubernetes/typed/apps/v1"
-	autoscalingv1clients "k8s.io/client-go/kubernetes/typed/autoscaling/v1"
-	autoscalingv2clients "k8s.io/client-go/kubernetes/typed/autoscaling/v2"
-	batchv1clients "k8s.io/client-go/kubernetes/typed/batch/v1"
-	certificatesv1clients "k8s.io/client-go/kubernetes/typed/certificates/v1"
-	coordinationv1clients "k8s.io/client-go/kubernetes/typed/coordination/v1"
-	corev1clients "k8s.io/client-go/kubernetes/typed/core/v1"
-	discoveryv1clients "k8s.io/client-go/kubernetes/typed/discovery/v1"
-	eventsv1clients "k8s.io/client-go/kubernetes/typed/events/v1"
-	flowcontrolv1clients "k8s.io/client-go/kubernetes/typed/flowcontrol/v1"
-	networkingv1clients "k8s.io/client-go/kubernetes/typed/networking/v1"
-	nodev1clients "k8s.io/client-go/kubernetes/typed/node/v1"
-	policyv1clients "k8s.io/client-go/kubernetes/typed/policy/v1"
-	rbacv1clients "k8s.io/client-go/kubernetes/typed/rbac/v1"
-	resourcev1clients "k8s.io/client-go/kubernetes/typed/resource/v1"
-	schedulingv1clients "k8s.io/client-go/kubernetes/typed/scheduling/v1"
-	storagev1clients "k8s.io/client-go/kubernetes/typed/storage/v1"
-	storagemigrationv1clients "k8s.io/client-go/kubernetes/typed/storagemigration/v1"
 	admissionregistrationv1listers "k8s.io/client-go/listers/admissionregistration/v1"
 	appsv1listers "k8s.io/client-go/listers/apps/v1"
 	autoscalingv1listers "k8s.io/client-go/listers/autoscaling/v1"
@@ -104,250 +85,433 @@ import (
 
 // kinds are those that run on Hark.
 var kinds = []kind{
-	newKind(admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingadmissionpolicies"), &admissionregistrationv1.MutatingAdmissionPolicy{},
-		func(c kubernetes.Interface, _ string) admissionregistrationv1clients.MutatingAdmissionPolicyInterface {
+	{
+		resource: admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingadmissionpolicies"),
+		example:  &admissionregistrationv1.MutatingAdmissionPolicy{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.AdmissionregistrationV1().MutatingAdmissionPolicies()
-		}),
-	newKind(admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingadmissionpolicybindings"), &admissionregistrationv1.MutatingAdmissionPolicyBinding{},
-		func(c kubernetes.Interface, _ string) admissionregistrationv1clients.MutatingAdmissionPolicyBindingInterface {
+		},
+	},
+	{
+		resource: admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingadmissionpolicybindings"),
+		example:  &admissionregistrationv1.MutatingAdmissionPolicyBinding{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.AdmissionregistrationV1().MutatingAdmissionPolicyBindings()
-		}),
-	newKind(admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingwebhookconfigurations"), &admissionregistrationv1.MutatingWebhookConfiguration{},
-		func(c kubernetes.Interface, _ string) admissionregistrationv1clients.MutatingWebhookConfigurationInterface {
+		},
+	},
+	{
+		resource: admissionregistrationv1.SchemeGroupVersion.WithResource("mutatingwebhookconfigurations"),
+		example:  &admissionregistrationv1.MutatingWebhookConfiguration{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.AdmissionregistrationV1().MutatingWebhookConfigurations()
-		}),
-	newKind(admissionregistrationv1.SchemeGroupVersion.WithResource("validatingadmissionpolicies"), &admissionregistrationv1.ValidatingAdmissionPolicy{},
-		func(c kubernetes.Interface, _ string) admissionregistrationv1clients.ValidatingAdmissionPolicyInterface {
+		},
+	},
+	{
+		resource: admissionregistrationv1.SchemeGroupVersion.WithResource("validatingadmissionpolicies"),
+		example:  &admissionregistrationv1.ValidatingAdmissionPolicy{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.AdmissionregistrationV1().ValidatingAdmissionPolicies()
-		}),
-	newKind(admissionregistrationv1.SchemeGroupVersion.WithResource("validatingadmissionpolicybindings"), &admissionregistrationv1.ValidatingAdmissionPolicyBinding{},
-		func(c kubernetes.Interface, _ string) admissionregistrationv1clients.ValidatingAdmissionPolicyBindingInterface {
+		},
+	},
+	{
+		resource: admissionregistrationv1.SchemeGroupVersion.WithResource("validatingadmissionpolicybindings"),
+		example:  &admissionregistrationv1.ValidatingAdmissionPolicyBinding{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.AdmissionregistrationV1().ValidatingAdmissionPolicyBindings()
-		}),
-	newKind(admissionregistrationv1.SchemeGroupVersion.WithResource("validatingwebhookconfigurations"), &admissionregistrationv1.ValidatingWebhookConfiguration{},
-		func(c kubernetes.Interface, _ string) admissionregistrationv1clients.ValidatingWebhookConfigurationInterface {
+		},
+	},
+	{
+		resource: admissionregistrationv1.SchemeGroupVersion.WithResource("validatingwebhookconfigurations"),
+		example:  &admissionregistrationv1.ValidatingWebhookConfiguration{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.AdmissionregistrationV1().ValidatingWebhookConfigurations()
-		}),
-	newKind(appsv1.SchemeGroupVersion.WithResource("controllerrevisions"), &appsv1.ControllerRevision{},
-		func(c kubernetes.Interface, namespace string) appsv1clients.ControllerRevisionInterface {
+		},
+	},
+	{
+		resource: appsv1.SchemeGroupVersion.WithResource("controllerrevisions"),
+		example:  &appsv1.ControllerRevision{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AppsV1().ControllerRevisions(namespace)
-		}),
-	newKind(appsv1.SchemeGroupVersion.WithResource("daemonsets"), &appsv1.DaemonSet{},
-		func(c kubernetes.Interface, namespace string) appsv1clients.DaemonSetInterface {
+		},
+	},
+	{
+		resource: appsv1.SchemeGroupVersion.WithResource("daemonsets"),
+		example:  &appsv1.DaemonSet{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AppsV1().DaemonSets(namespace)
-		}),
-	newKind(appsv1.SchemeGroupVersion.WithResource("deployments"), &appsv1.Deployment{},
-		func(c kubernetes.Interface, namespace string) appsv1clients.DeploymentInterface {
+		},
+	},
+	{
+		resource: appsv1.SchemeGroupVersion.WithResource("deployments"),
+		example:  &appsv1.Deployment{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AppsV1().Deployments(namespace)
-		}),
-	newKind(appsv1.SchemeGroupVersion.WithResource("replicasets"), &appsv1.ReplicaSet{},
-		func(c kubernetes.Interface, namespace string) appsv1clients.ReplicaSetInterface {
+		},
+	},
+	{
+		resource: appsv1.SchemeGroupVersion.WithResource("replicasets"),
+		example:  &appsv1.ReplicaSet{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AppsV1().ReplicaSets(namespace)
-		}),
-	newKind(appsv1.SchemeGroupVersion.WithResource("statefulsets"), &appsv1.StatefulSet{},
-		func(c kubernetes.Interface, namespace string) appsv1clients.StatefulSetInterface {
+		},
+	},
+	{
+		resource: appsv1.SchemeGroupVersion.WithResource("statefulsets"),
+		example:  &appsv1.StatefulSet{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AppsV1().StatefulSets(namespace)
-		}),
-	newKind(autoscalingv1.SchemeGroupVersion.WithResource("horizontalpodautoscalers"), &autoscalingv1.HorizontalPodAutoscaler{},
-		func(c kubernetes.Interface, namespace string) autoscalingv1clients.HorizontalPodAutoscalerInterface {
+		},
+	},
+	{
+		resource: autoscalingv1.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
+		example:  &autoscalingv1.HorizontalPodAutoscaler{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AutoscalingV1().HorizontalPodAutoscalers(namespace)
-		}),
-	newKind(autoscalingv2.SchemeGroupVersion.WithResource("horizontalpodautoscalers"), &autoscalingv2.HorizontalPodAutoscaler{},
-		func(c kubernetes.Interface, namespace string) autoscalingv2clients.HorizontalPodAutoscalerInterface {
+		},
+	},
+	{
+		resource: autoscalingv2.SchemeGroupVersion.WithResource("horizontalpodautoscalers"),
+		example:  &autoscalingv2.HorizontalPodAutoscaler{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.AutoscalingV2().HorizontalPodAutoscalers(namespace)
-		}),
-	newKind(batchv1.SchemeGroupVersion.WithResource("cronjobs"), &batchv1.CronJob{},
-		func(c kubernetes.Interface, namespace string) batchv1clients.CronJobInterface {
+		},
+	},
+	{
+		resource: batchv1.SchemeGroupVersion.WithResource("cronjobs"),
+		example:  &batchv1.CronJob{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.BatchV1().CronJobs(namespace)
-		}),
-	newKind(batchv1.SchemeGroupVersion.WithResource("jobs"), &batchv1.Job{},
-		func(c kubernetes.Interface, namespace string) batchv1clients.JobInterface {
+		},
+	},
+	{
+		resource: batchv1.SchemeGroupVersion.WithResource("jobs"),
+		example:  &batchv1.Job{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.BatchV1().Jobs(namespace)
-		}),
-	newKind(certificatesv1.SchemeGroupVersion.WithResource("certificatesigningrequests"), &certificatesv1.CertificateSigningRequest{},
-		func(c kubernetes.Interface, _ string) certificatesv1clients.CertificateSigningRequestInterface {
+		},
+	},
+	{
+		resource: certificatesv1.SchemeGroupVersion.WithResource("certificatesigningrequests"),
+		example:  &certificatesv1.CertificateSigningRequest{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.CertificatesV1().CertificateSigningRequests()
-		}),
-	newKind(certificatesv1.SchemeGroupVersion.WithResource("clustertrustbundles"), &certificatesv1.ClusterTrustBundle{},
-		func(c kubernetes.Interface, _ string) certificatesv1clients.ClusterTrustBundleInterface {
+		},
+	},
+	{
+		resource: certificatesv1.SchemeGroupVersion.WithResource("clustertrustbundles"),
+		example:  &certificatesv1.ClusterTrustBundle{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.CertificatesV1().ClusterTrustBundles()
-		}),
-	newKind(certificatesv1.SchemeGroupVersion.WithResource("podcertificaterequests"), &certificatesv1.PodCertificateRequest{},
-		func(c kubernetes.Interface, namespace string) certificatesv1clients.PodCertificateRequestInterface {
+		},
+	},
+	{
+		resource: certificatesv1.SchemeGroupVersion.WithResource("podcertificaterequests"),
+		example:  &certificatesv1.PodCertificateRequest{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CertificatesV1().PodCertificateRequests(namespace)
-		}),
-	newKind(coordinationv1.SchemeGroupVersion.WithResource("leases"), &coordinationv1.Lease{},
-		func(c kubernetes.Interface, namespace string) coordinationv1clients.LeaseInterface {
+		},
+	},
+	{
+		resource: coordinationv1.SchemeGroupVersion.WithResource("leases"),
+		example:  &coordinationv1.Lease{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoordinationV1().Leases(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("configmaps"), &corev1.ConfigMap{},
-		func(c kubernetes.Interface, namespace string) corev1clients.ConfigMapInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("configmaps"),
+		example:  &corev1.ConfigMap{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().ConfigMaps(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("endpoints"), &corev1.Endpoints{},
-		func(c kubernetes.Interface, namespace string) corev1clients.EndpointsInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("endpoints"),
+		example:  &corev1.Endpoints{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().Endpoints(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("events"), &corev1.Event{},
-		func(c kubernetes.Interface, namespace string) corev1clients.EventInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("events"),
+		example:  &corev1.Event{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().Events(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("limitranges"), &corev1.LimitRange{},
-		func(c kubernetes.Interface, namespace string) corev1clients.LimitRangeInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("limitranges"),
+		example:  &corev1.LimitRange{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().LimitRanges(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("namespaces"), &corev1.Namespace{},
-		func(c kubernetes.Interface, _ string) corev1clients.NamespaceInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("namespaces"),
+		example:  &corev1.Namespace{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.CoreV1().Namespaces()
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("nodes"), &corev1.Node{},
-		func(c kubernetes.Interface, _ string) corev1clients.NodeInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("nodes"),
+		example:  &corev1.Node{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.CoreV1().Nodes()
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"), &corev1.PersistentVolumeClaim{},
-		func(c kubernetes.Interface, namespace string) corev1clients.PersistentVolumeClaimInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("persistentvolumeclaims"),
+		example:  &corev1.PersistentVolumeClaim{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().PersistentVolumeClaims(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("persistentvolumes"), &corev1.PersistentVolume{},
-		func(c kubernetes.Interface, _ string) corev1clients.PersistentVolumeInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("persistentvolumes"),
+		example:  &corev1.PersistentVolume{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.CoreV1().PersistentVolumes()
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("podtemplates"), &corev1.PodTemplate{},
-		func(c kubernetes.Interface, namespace string) corev1clients.PodTemplateInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("podtemplates"),
+		example:  &corev1.PodTemplate{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().PodTemplates(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("pods"), &corev1.Pod{},
-		func(c kubernetes.Interface, namespace string) corev1clients.PodInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("pods"),
+		example:  &corev1.Pod{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().Pods(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("replicationcontrollers"), &corev1.ReplicationController{},
-		func(c kubernetes.Interface, namespace string) corev1clients.ReplicationControllerInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("replicationcontrollers"),
+		example:  &corev1.ReplicationController{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().ReplicationControllers(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("resourcequotas"), &corev1.ResourceQuota{},
-		func(c kubernetes.Interface, namespace string) corev1clients.ResourceQuotaInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("resourcequotas"),
+		example:  &corev1.ResourceQuota{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().ResourceQuotas(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("serviceaccounts"), &corev1.ServiceAccount{},
-		func(c kubernetes.Interface, namespace string) corev1clients.ServiceAccountInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("serviceaccounts"),
+		example:  &corev1.ServiceAccount{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().ServiceAccounts(namespace)
-		}),
-	newKind(corev1.SchemeGroupVersion.WithResource("services"), &corev1.Service{},
-		func(c kubernetes.Interface, namespace string) corev1clients.ServiceInterface {
+		},
+	},
+	{
+		resource: corev1.SchemeGroupVersion.WithResource("services"),
+		example:  &corev1.Service{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.CoreV1().Services(namespace)
-		}),
-	newKind(discoveryv1.SchemeGroupVersion.WithResource("endpointslices"), &discoveryv1.EndpointSlice{},
-		func(c kubernetes.Interface, namespace string) discoveryv1clients.EndpointSliceInterface {
+		},
+	},
+	{
+		resource: discoveryv1.SchemeGroupVersion.WithResource("endpointslices"),
+		example:  &discoveryv1.EndpointSlice{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.DiscoveryV1().EndpointSlices(namespace)
-		}),
-	newKind(eventsv1.SchemeGroupVersion.WithResource("events"), &eventsv1.Event{},
-		func(c kubernetes.Interface, namespace string) eventsv1clients.EventInterface {
+		},
+	},
+	{
+		resource: eventsv1.SchemeGroupVersion.WithResource("events"),
+		example:  &eventsv1.Event{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.EventsV1().Events(namespace)
-		}),
-	newKind(flowcontrolv1.SchemeGroupVersion.WithResource("flowschemas"), &flowcontrolv1.FlowSchema{},
-		func(c kubernetes.Interface, _ string) flowcontrolv1clients.FlowSchemaInterface {
+		},
+	},
+	{
+		resource: flowcontrolv1.SchemeGroupVersion.WithResource("flowschemas"),
+		example:  &flowcontrolv1.FlowSchema{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.FlowcontrolV1().FlowSchemas()
-		}),
-	newKind(flowcontrolv1.SchemeGroupVersion.WithResource("prioritylevelconfigurations"), &flowcontrolv1.PriorityLevelConfiguration{},
-		func(c kubernetes.Interface, _ string) flowcontrolv1clients.PriorityLevelConfigurationInterface {
+		},
+	},
+	{
+		resource: flowcontrolv1.SchemeGroupVersion.WithResource("prioritylevelconfigurations"),
+		example:  &flowcontrolv1.PriorityLevelConfiguration{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.FlowcontrolV1().PriorityLevelConfigurations()
-		}),
-	newKind(networkingv1.SchemeGroupVersion.WithResource("ipaddresses"), &networkingv1.IPAddress{},
-		func(c kubernetes.Interface, _ string) networkingv1clients.IPAddressInterface {
+		},
+	},
+	{
+		resource: networkingv1.SchemeGroupVersion.WithResource("ipaddresses"),
+		example:  &networkingv1.IPAddress{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.NetworkingV1().IPAddresses()
-		}),
-	newKind(networkingv1.SchemeGroupVersion.WithResource("ingressclasses"), &networkingv1.IngressClass{},
-		func(c kubernetes.Interface, _ string) networkingv1clients.IngressClassInterface {
+		},
+	},
+	{
+		resource: networkingv1.SchemeGroupVersion.WithResource("ingressclasses"),
+		example:  &networkingv1.IngressClass{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.NetworkingV1().IngressClasses()
-		}),
-	newKind(networkingv1.SchemeGroupVersion.WithResource("ingresses"), &networkingv1.Ingress{},
-		func(c kubernetes.Interface, namespace string) networkingv1clients.IngressInterface {
+		},
+	},
+	{
+		resource: networkingv1.SchemeGroupVersion.WithResource("ingresses"),
+		example:  &networkingv1.Ingress{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.NetworkingV1().Ingresses(namespace)
-		}),
-	newKind(networkingv1.SchemeGroupVersion.WithResource("networkpolicies"), &networkingv1.NetworkPolicy{},
-		func(c kubernetes.Interface, namespace string) networkingv1clients.NetworkPolicyInterface {
+		},
+	},
+	{
+		resource: networkingv1.SchemeGroupVersion.WithResource("networkpolicies"),
+		example:  &networkingv1.NetworkPolicy{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.NetworkingV1().NetworkPolicies(namespace)
-		}),
-	newKind(networkingv1.SchemeGroupVersion.WithResource("servicecidrs"), &networkingv1.ServiceCIDR{},
-		func(c kubernetes.Interface, _ string) networkingv1clients.ServiceCIDRInterface {
+		},
+	},
+	{
+		resource: networkingv1.SchemeGroupVersion.WithResource("servicecidrs"),
+		example:  &networkingv1.ServiceCIDR{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.NetworkingV1().ServiceCIDRs()
-		}),
-	newKind(nodev1.SchemeGroupVersion.WithResource("runtimeclasses"), &nodev1.RuntimeClass{},
-		func(c kubernetes.Interface, _ string) nodev1clients.RuntimeClassInterface {
+		},
+	},
+	{
+		resource: nodev1.SchemeGroupVersion.WithResource("runtimeclasses"),
+		example:  &nodev1.RuntimeClass{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.NodeV1().RuntimeClasses()
-		}),
-	newKind(policyv1.SchemeGroupVersion.WithResource("poddisruptionbudgets"), &policyv1.PodDisruptionBudget{},
-		func(c kubernetes.Interface, namespace string) policyv1clients.PodDisruptionBudgetInterface {
+		},
+	},
+	{
+		resource: policyv1.SchemeGroupVersion.WithResource("poddisruptionbudgets"),
+		example:  &policyv1.PodDisruptionBudget{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.PolicyV1().PodDisruptionBudgets(namespace)
-		}),
-	newKind(rbacv1.SchemeGroupVersion.WithResource("clusterrolebindings"), &rbacv1.ClusterRoleBinding{},
-		func(c kubernetes.Interface, _ string) rbacv1clients.ClusterRoleBindingInterface {
+		},
+	},
+	{
+		resource: rbacv1.SchemeGroupVersion.WithResource("clusterrolebindings"),
+		example:  &rbacv1.ClusterRoleBinding{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.RbacV1().ClusterRoleBindings()
-		}),
-	newKind(rbacv1.SchemeGroupVersion.WithResource("clusterroles"), &rbacv1.ClusterRole{},
-		func(c kubernetes.Interface, _ string) rbacv1clients.ClusterRoleInterface {
+		},
+	},
+	{
+		resource: rbacv1.SchemeGroupVersion.WithResource("clusterroles"),
+		example:  &rbacv1.ClusterRole{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.RbacV1().ClusterRoles()
-		}),
-	newKind(rbacv1.SchemeGroupVersion.WithResource("rolebindings"), &rbacv1.RoleBinding{},
-		func(c kubernetes.Interface, namespace string) rbacv1clients.RoleBindingInterface {
+		},
+	},
+	{
+		resource: rbacv1.SchemeGroupVersion.WithResource("rolebindings"),
+		example:  &rbacv1.RoleBinding{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.RbacV1().RoleBindings(namespace)
-		}),
-	newKind(rbacv1.SchemeGroupVersion.WithResource("roles"), &rbacv1.Role{},
-		func(c kubernetes.Interface, namespace string) rbacv1clients.RoleInterface {
+		},
+	},
+	{
+		resource: rbacv1.SchemeGroupVersion.WithResource("roles"),
+		example:  &rbacv1.Role{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.RbacV1().Roles(namespace)
-		}),
-	newKind(resourcev1.SchemeGroupVersion.WithResource("deviceclasses"), &resourcev1.DeviceClass{},
-		func(c kubernetes.Interface, _ string) resourcev1clients.DeviceClassInterface {
+		},
+	},
+	{
+		resource: resourcev1.SchemeGroupVersion.WithResource("deviceclasses"),
+		example:  &resourcev1.DeviceClass{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.ResourceV1().DeviceClasses()
-		}),
-	newKind(resourcev1.SchemeGroupVersion.WithResource("devicetaintrules"), &resourcev1.DeviceTaintRule{},
-		func(c kubernetes.Interface, _ string) resourcev1clients.DeviceTaintRuleInterface {
+		},
+	},
+	{
+		resource: resourcev1.SchemeGroupVersion.WithResource("devicetaintrules"),
+		example:  &resourcev1.DeviceTaintRule{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.ResourceV1().DeviceTaintRules()
-		}),
-	newKind(resourcev1.SchemeGroupVersion.WithResource("resourceclaimtemplates"), &resourcev1.ResourceClaimTemplate{},
-		func(c kubernetes.Interface, namespace string) resourcev1clients.ResourceClaimTemplateInterface {
+		},
+	},
+	{
+		resource: resourcev1.SchemeGroupVersion.WithResource("resourceclaimtemplates"),
+		example:  &resourcev1.ResourceClaimTemplate{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.ResourceV1().ResourceClaimTemplates(namespace)
-		}),
-	newKind(resourcev1.SchemeGroupVersion.WithResource("resourceclaims"), &resourcev1.ResourceClaim{},
-		func(c kubernetes.Interface, namespace string) resourcev1clients.ResourceClaimInterface {
+		},
+	},
+	{
+		resource: resourcev1.SchemeGroupVersion.WithResource("resourceclaims"),
+		example:  &resourcev1.ResourceClaim{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.ResourceV1().ResourceClaims(namespace)
-		}),
-	newKind(resourcev1.SchemeGroupVersion.WithResource("resourceslices"), &resourcev1.ResourceSlice{},
-		func(c kubernetes.Interface, _ string) resourcev1clients.ResourceSliceInterface {
+		},
+	},
+	{
+		resource: resourcev1.SchemeGroupVersion.WithResource("resourceslices"),
+		example:  &resourcev1.ResourceSlice{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.ResourceV1().ResourceSlices()
-		}),
-	newKind(schedulingv1.SchemeGroupVersion.WithResource("priorityclasses"), &schedulingv1.PriorityClass{},
-		func(c kubernetes.Interface, _ string) schedulingv1clients.PriorityClassInterface {
+		},
+	},
+	{
+		resource: schedulingv1.SchemeGroupVersion.WithResource("priorityclasses"),
+		example:  &schedulingv1.PriorityClass{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.SchedulingV1().PriorityClasses()
-		}),
-	newKind(storagev1.SchemeGroupVersion.WithResource("csidrivers"), &storagev1.CSIDriver{},
-		func(c kubernetes.Interface, _ string) storagev1clients.CSIDriverInterface {
+		},
+	},
+	{
+		resource: storagev1.SchemeGroupVersion.WithResource("csidrivers"),
+		example:  &storagev1.CSIDriver{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.StorageV1().CSIDrivers()
-		}),
-	newKind(storagev1.SchemeGroupVersion.WithResource("csinodes"), &storagev1.CSINode{},
-		func(c kubernetes.Interface, _ string) storagev1clients.CSINodeInterface {
+		},
+	},
+	{
+		resource: storagev1.SchemeGroupVersion.WithResource("csinodes"),
+		example:  &storagev1.CSINode{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.StorageV1().CSINodes()
-		}),
-	newKind(storagev1.SchemeGroupVersion.WithResource("csistoragecapacities"), &storagev1.CSIStorageCapacity{},
-		func(c kubernetes.Interface, namespace string) storagev1clients.CSIStorageCapacityInterface {
+		},
+	},
+	{
+		resource: storagev1.SchemeGroupVersion.WithResource("csistoragecapacities"),
+		example:  &storagev1.CSIStorageCapacity{},
+		clientOf: func(c kubernetes.Interface, namespace string) any {
 			return c.StorageV1().CSIStorageCapacities(namespace)
-		}),
-	newKind(storagev1.SchemeGroupVersion.WithResource("storageclasses"), &storagev1.StorageClass{},
-		func(c kubernetes.Interface, _ string) storagev1clients.StorageClassInterface {
+		},
+	},
+	{
+		resource: storagev1.SchemeGroupVersion.WithResource("storageclasses"),
+		example:  &storagev1.StorageClass{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.StorageV1().StorageClasses()
-		}),
-	newKind(storagev1.SchemeGroupVersion.WithResource("volumeattachments"), &storagev1.VolumeAttachment{},
-		func(c kubernetes.Interface, _ string) storagev1clients.VolumeAttachmentInterface {
+		},
+	},
+	{
+		resource: storagev1.SchemeGroupVersion.WithResource("volumeattachments"),
+		example:  &storagev1.VolumeAttachment{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.StorageV1().VolumeAttachments()
-		}),
-	newKind(storagev1.SchemeGroupVersion.WithResource("volumeattributesclasses"), &storagev1.VolumeAttributesClass{},
-		func(c kubernetes.Interface, _ string) storagev1clients.VolumeAttributesClassInterface {
+		},
+	},
+	{
+		resource: storagev1.SchemeGroupVersion.WithResource("volumeattributesclasses"),
+		example:  &storagev1.VolumeAttributesClass{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.StorageV1().VolumeAttributesClasses()
-		}),
-	newKind(storagemigrationv1.SchemeGroupVersion.WithResource("storageversionmigrations"), &storagemigrationv1.StorageVersionMigration{},
-		func(c kubernetes.Interface, _ string) storagemigrationv1clients.StorageVersionMigrationInterface {
+		},
+	},
+	{
+		resource: storagemigrationv1.SchemeGroupVersion.WithResource("storageversionmigrations"),
+		example:  &storagemigrationv1.StorageVersionMigration{},
+		clientOf: func(c kubernetes.Interface, _ string) any {
 			return c.StoragemigrationV1().StorageVersionMigrations()
-		}),
+		},
+	},
 }
 
 func (f *wrappedFactory) Admissionregistration() admissionregistration.Interface {
@@ -374,6 +538,10 @@ type admissionregistrationv1MutatingAdmissionPolicyInformer struct {
 	admissionregistrationv1informers.TypedMutatingAdmissionPolicyInformer
 }
 
+func (i admissionregistrationv1MutatingAdmissionPolicyInformer) StockValue() any {
+	return i.TypedMutatingAdmissionPolicyInformer
+}
+
 func (i admissionregistrationv1MutatingAdmissionPolicyInformer) Lister() admissionregistrationv1listers.MutatingAdmissionPolicyLister {
 	return admissionregistrationv1MutatingAdmissionPolicyLister{i.TypedMutatingAdmissionPolicyInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -393,6 +561,10 @@ func (v admissionregistrationv1Version) MutatingAdmissionPolicyBindings() admiss
 
 type admissionregistrationv1MutatingAdmissionPolicyBindingInformer struct {
 	admissionregistrationv1informers.TypedMutatingAdmissionPolicyBindingInformer
+}
+
+func (i admissionregistrationv1MutatingAdmissionPolicyBindingInformer) StockValue() any {
+	return i.TypedMutatingAdmissionPolicyBindingInformer
 }
 
 func (i admissionregistrationv1MutatingAdmissionPolicyBindingInformer) Lister() admissionregistrationv1listers.MutatingAdmissionPolicyBindingLister {
@@ -416,6 +588,10 @@ type admissionregistrationv1MutatingWebhookConfigurationInformer struct {
 	admissionregistrationv1informers.TypedMutatingWebhookConfigurationInformer
 }
 
+func (i admissionregistrationv1MutatingWebhookConfigurationInformer) StockValue() any {
+	return i.TypedMutatingWebhookConfigurationInformer
+}
+
 func (i admissionregistrationv1MutatingWebhookConfigurationInformer) Lister() admissionregistrationv1listers.MutatingWebhookConfigurationLister {
 	return admissionregistrationv1MutatingWebhookConfigurationLister{i.TypedMutatingWebhookConfigurationInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -435,6 +611,10 @@ func (v admissionregistrationv1Version) ValidatingAdmissionPolicies() admissionr
 
 type admissionregistrationv1ValidatingAdmissionPolicyInformer struct {
 	admissionregistrationv1informers.TypedValidatingAdmissionPolicyInformer
+}
+
+func (i admissionregistrationv1ValidatingAdmissionPolicyInformer) StockValue() any {
+	return i.TypedValidatingAdmissionPolicyInformer
 }
 
 func (i admissionregistrationv1ValidatingAdmissionPolicyInformer) Lister() admissionregistrationv1listers.ValidatingAdmissionPolicyLister {
@@ -458,6 +638,10 @@ type admissionregistrationv1ValidatingAdmissionPolicyBindingInformer struct {
 	admissionregistrationv1informers.TypedValidatingAdmissionPolicyBindingInformer
 }
 
+func (i admissionregistrationv1ValidatingAdmissionPolicyBindingInformer) StockValue() any {
+	return i.TypedValidatingAdmissionPolicyBindingInformer
+}
+
 func (i admissionregistrationv1ValidatingAdmissionPolicyBindingInformer) Lister() admissionregistrationv1listers.ValidatingAdmissionPolicyBindingLister {
 	return admissionregistrationv1ValidatingAdmissionPolicyBindingLister{i.TypedValidatingAdmissionPolicyBindingInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -477,6 +661,10 @@ func (v admissionregistrationv1Version) ValidatingWebhookConfigurations() admiss
 
 type admissionregistrationv1ValidatingWebhookConfigurationInformer struct {
 	admissionregistrationv1informers.TypedValidatingWebhookConfigurationInformer
+}
+
+func (i admissionregistrationv1ValidatingWebhookConfigurationInformer) StockValue() any {
+	return i.TypedValidatingWebhookConfigurationInformer
 }
 
 func (i admissionregistrationv1ValidatingWebhookConfigurationInformer) Lister() admissionregistrationv1listers.ValidatingWebhookConfigurationLister {
@@ -511,6 +699,8 @@ func (v appsv1Version) ControllerRevisions() appsv1informers.TypedControllerRevi
 type appsv1ControllerRevisionInformer struct {
 	appsv1informers.TypedControllerRevisionInformer
 }
+
+func (i appsv1ControllerRevisionInformer) StockValue() any { return i.TypedControllerRevisionInformer }
 
 func (i appsv1ControllerRevisionInformer) Lister() appsv1listers.ControllerRevisionLister {
 	return appsv1ControllerRevisionLister{i.TypedControllerRevisionInformer.Lister(), i.Informer().GetIndexer()}
@@ -547,6 +737,8 @@ type appsv1DaemonSetInformer struct {
 	appsv1informers.TypedDaemonSetInformer
 }
 
+func (i appsv1DaemonSetInformer) StockValue() any { return i.TypedDaemonSetInformer }
+
 func (i appsv1DaemonSetInformer) Lister() appsv1listers.DaemonSetLister {
 	return appsv1DaemonSetLister{i.TypedDaemonSetInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -581,6 +773,8 @@ func (v appsv1Version) Deployments() appsv1informers.TypedDeploymentInformer {
 type appsv1DeploymentInformer struct {
 	appsv1informers.TypedDeploymentInformer
 }
+
+func (i appsv1DeploymentInformer) StockValue() any { return i.TypedDeploymentInformer }
 
 func (i appsv1DeploymentInformer) Lister() appsv1listers.DeploymentLister {
 	return appsv1DeploymentLister{i.TypedDeploymentInformer.Lister(), i.Informer().GetIndexer()}
@@ -617,6 +811,8 @@ type appsv1ReplicaSetInformer struct {
 	appsv1informers.TypedReplicaSetInformer
 }
 
+func (i appsv1ReplicaSetInformer) StockValue() any { return i.TypedReplicaSetInformer }
+
 func (i appsv1ReplicaSetInformer) Lister() appsv1listers.ReplicaSetLister {
 	return appsv1ReplicaSetLister{i.TypedReplicaSetInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -651,6 +847,8 @@ func (v appsv1Version) StatefulSets() appsv1informers.TypedStatefulSetInformer {
 type appsv1StatefulSetInformer struct {
 	appsv1informers.TypedStatefulSetInformer
 }
+
+func (i appsv1StatefulSetInformer) StockValue() any { return i.TypedStatefulSetInformer }
 
 func (i appsv1StatefulSetInformer) Lister() appsv1listers.StatefulSetLister {
 	return appsv1StatefulSetLister{i.TypedStatefulSetInformer.Lister(), i.Informer().GetIndexer()}
@@ -701,6 +899,10 @@ type autoscalingv1HorizontalPodAutoscalerInformer struct {
 	autoscalingv1informers.TypedHorizontalPodAutoscalerInformer
 }
 
+func (i autoscalingv1HorizontalPodAutoscalerInformer) StockValue() any {
+	return i.TypedHorizontalPodAutoscalerInformer
+}
+
 func (i autoscalingv1HorizontalPodAutoscalerInformer) Lister() autoscalingv1listers.HorizontalPodAutoscalerLister {
 	return autoscalingv1HorizontalPodAutoscalerLister{i.TypedHorizontalPodAutoscalerInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -742,6 +944,10 @@ func (v autoscalingv2Version) HorizontalPodAutoscalers() autoscalingv2informers.
 
 type autoscalingv2HorizontalPodAutoscalerInformer struct {
 	autoscalingv2informers.TypedHorizontalPodAutoscalerInformer
+}
+
+func (i autoscalingv2HorizontalPodAutoscalerInformer) StockValue() any {
+	return i.TypedHorizontalPodAutoscalerInformer
 }
 
 func (i autoscalingv2HorizontalPodAutoscalerInformer) Lister() autoscalingv2listers.HorizontalPodAutoscalerLister {
@@ -791,6 +997,8 @@ type batchv1CronJobInformer struct {
 	batchv1informers.TypedCronJobInformer
 }
 
+func (i batchv1CronJobInformer) StockValue() any { return i.TypedCronJobInformer }
+
 func (i batchv1CronJobInformer) Lister() batchv1listers.CronJobLister {
 	return batchv1CronJobLister{i.TypedCronJobInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -825,6 +1033,8 @@ func (v batchv1Version) Jobs() batchv1informers.TypedJobInformer {
 type batchv1JobInformer struct {
 	batchv1informers.TypedJobInformer
 }
+
+func (i batchv1JobInformer) StockValue() any { return i.TypedJobInformer }
 
 func (i batchv1JobInformer) Lister() batchv1listers.JobLister {
 	return batchv1JobLister{i.TypedJobInformer.Lister(), i.Informer().GetIndexer()}
@@ -875,6 +1085,10 @@ type certificatesv1CertificateSigningRequestInformer struct {
 	certificatesv1informers.TypedCertificateSigningRequestInformer
 }
 
+func (i certificatesv1CertificateSigningRequestInformer) StockValue() any {
+	return i.TypedCertificateSigningRequestInformer
+}
+
 func (i certificatesv1CertificateSigningRequestInformer) Lister() certificatesv1listers.CertificateSigningRequestLister {
 	return certificatesv1CertificateSigningRequestLister{i.TypedCertificateSigningRequestInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -896,6 +1110,10 @@ type certificatesv1ClusterTrustBundleInformer struct {
 	certificatesv1informers.TypedClusterTrustBundleInformer
 }
 
+func (i certificatesv1ClusterTrustBundleInformer) StockValue() any {
+	return i.TypedClusterTrustBundleInformer
+}
+
 func (i certificatesv1ClusterTrustBundleInformer) Lister() certificatesv1listers.ClusterTrustBundleLister {
 	return certificatesv1ClusterTrustBundleLister{i.TypedClusterTrustBundleInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -915,6 +1133,10 @@ func (v certificatesv1Version) PodCertificateRequests() certificatesv1informers.
 
 type certificatesv1PodCertificateRequestInformer struct {
 	certificatesv1informers.TypedPodCertificateRequestInformer
+}
+
+func (i certificatesv1PodCertificateRequestInformer) StockValue() any {
+	return i.TypedPodCertificateRequestInformer
 }
 
 func (i certificatesv1PodCertificateRequestInformer) Lister() certificatesv1listers.PodCertificateRequestLister {
@@ -966,6 +1188,8 @@ type coordinationv1LeaseInformer struct {
 	coordinationv1informers.TypedLeaseInformer
 }
 
+func (i coordinationv1LeaseInformer) StockValue() any { return i.TypedLeaseInformer }
+
 func (i coordinationv1LeaseInformer) Lister() coordinationv1listers.LeaseLister {
 	return coordinationv1LeaseLister{i.TypedLeaseInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1013,6 +1237,8 @@ type corev1ConfigMapInformer struct {
 	corev1informers.TypedConfigMapInformer
 }
 
+func (i corev1ConfigMapInformer) StockValue() any { return i.TypedConfigMapInformer }
+
 func (i corev1ConfigMapInformer) Lister() corev1listers.ConfigMapLister {
 	return corev1ConfigMapLister{i.TypedConfigMapInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1047,6 +1273,8 @@ func (v corev1Version) Endpoints() corev1informers.TypedEndpointsInformer {
 type corev1EndpointsInformer struct {
 	corev1informers.TypedEndpointsInformer
 }
+
+func (i corev1EndpointsInformer) StockValue() any { return i.TypedEndpointsInformer }
 
 func (i corev1EndpointsInformer) Lister() corev1listers.EndpointsLister {
 	return corev1EndpointsLister{i.TypedEndpointsInformer.Lister(), i.Informer().GetIndexer()}
@@ -1083,6 +1311,8 @@ type corev1EventInformer struct {
 	corev1informers.TypedEventInformer
 }
 
+func (i corev1EventInformer) StockValue() any { return i.TypedEventInformer }
+
 func (i corev1EventInformer) Lister() corev1listers.EventLister {
 	return corev1EventLister{i.TypedEventInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1117,6 +1347,8 @@ func (v corev1Version) LimitRanges() corev1informers.TypedLimitRangeInformer {
 type corev1LimitRangeInformer struct {
 	corev1informers.TypedLimitRangeInformer
 }
+
+func (i corev1LimitRangeInformer) StockValue() any { return i.TypedLimitRangeInformer }
 
 func (i corev1LimitRangeInformer) Lister() corev1listers.LimitRangeLister {
 	return corev1LimitRangeLister{i.TypedLimitRangeInformer.Lister(), i.Informer().GetIndexer()}
@@ -1153,6 +1385,8 @@ type corev1NamespaceInformer struct {
 	corev1informers.TypedNamespaceInformer
 }
 
+func (i corev1NamespaceInformer) StockValue() any { return i.TypedNamespaceInformer }
+
 func (i corev1NamespaceInformer) Lister() corev1listers.NamespaceLister {
 	return corev1NamespaceLister{i.TypedNamespaceInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1174,6 +1408,8 @@ type corev1NodeInformer struct {
 	corev1informers.TypedNodeInformer
 }
 
+func (i corev1NodeInformer) StockValue() any { return i.TypedNodeInformer }
+
 func (i corev1NodeInformer) Lister() corev1listers.NodeLister {
 	return corev1NodeLister{i.TypedNodeInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1193,6 +1429,10 @@ func (v corev1Version) PersistentVolumeClaims() corev1informers.TypedPersistentV
 
 type corev1PersistentVolumeClaimInformer struct {
 	corev1informers.TypedPersistentVolumeClaimInformer
+}
+
+func (i corev1PersistentVolumeClaimInformer) StockValue() any {
+	return i.TypedPersistentVolumeClaimInformer
 }
 
 func (i corev1PersistentVolumeClaimInformer) Lister() corev1listers.PersistentVolumeClaimLister {
@@ -1230,6 +1470,8 @@ type corev1PersistentVolumeInformer struct {
 	corev1informers.TypedPersistentVolumeInformer
 }
 
+func (i corev1PersistentVolumeInformer) StockValue() any { return i.TypedPersistentVolumeInformer }
+
 func (i corev1PersistentVolumeInformer) Lister() corev1listers.PersistentVolumeLister {
 	return corev1PersistentVolumeLister{i.TypedPersistentVolumeInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1250,6 +1492,8 @@ func (v corev1Version) PodTemplates() corev1informers.TypedPodTemplateInformer {
 type corev1PodTemplateInformer struct {
 	corev1informers.TypedPodTemplateInformer
 }
+
+func (i corev1PodTemplateInformer) StockValue() any { return i.TypedPodTemplateInformer }
 
 func (i corev1PodTemplateInformer) Lister() corev1listers.PodTemplateLister {
 	return corev1PodTemplateLister{i.TypedPodTemplateInformer.Lister(), i.Informer().GetIndexer()}
@@ -1286,6 +1530,8 @@ type corev1PodInformer struct {
 	corev1informers.TypedPodInformer
 }
 
+func (i corev1PodInformer) StockValue() any { return i.TypedPodInformer }
+
 func (i corev1PodInformer) Lister() corev1listers.PodLister {
 	return corev1PodLister{i.TypedPodInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1319,6 +1565,10 @@ func (v corev1Version) ReplicationControllers() corev1informers.TypedReplication
 
 type corev1ReplicationControllerInformer struct {
 	corev1informers.TypedReplicationControllerInformer
+}
+
+func (i corev1ReplicationControllerInformer) StockValue() any {
+	return i.TypedReplicationControllerInformer
 }
 
 func (i corev1ReplicationControllerInformer) Lister() corev1listers.ReplicationControllerLister {
@@ -1356,6 +1606,8 @@ type corev1ResourceQuotaInformer struct {
 	corev1informers.TypedResourceQuotaInformer
 }
 
+func (i corev1ResourceQuotaInformer) StockValue() any { return i.TypedResourceQuotaInformer }
+
 func (i corev1ResourceQuotaInformer) Lister() corev1listers.ResourceQuotaLister {
 	return corev1ResourceQuotaLister{i.TypedResourceQuotaInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1391,6 +1643,8 @@ type corev1ServiceAccountInformer struct {
 	corev1informers.TypedServiceAccountInformer
 }
 
+func (i corev1ServiceAccountInformer) StockValue() any { return i.TypedServiceAccountInformer }
+
 func (i corev1ServiceAccountInformer) Lister() corev1listers.ServiceAccountLister {
 	return corev1ServiceAccountLister{i.TypedServiceAccountInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1425,6 +1679,8 @@ func (v corev1Version) Services() corev1informers.TypedServiceInformer {
 type corev1ServiceInformer struct {
 	corev1informers.TypedServiceInformer
 }
+
+func (i corev1ServiceInformer) StockValue() any { return i.TypedServiceInformer }
 
 func (i corev1ServiceInformer) Lister() corev1listers.ServiceLister {
 	return corev1ServiceLister{i.TypedServiceInformer.Lister(), i.Informer().GetIndexer()}
@@ -1473,6 +1729,8 @@ type discoveryv1EndpointSliceInformer struct {
 	discoveryv1informers.TypedEndpointSliceInformer
 }
 
+func (i discoveryv1EndpointSliceInformer) StockValue() any { return i.TypedEndpointSliceInformer }
+
 func (i discoveryv1EndpointSliceInformer) Lister() discoveryv1listers.EndpointSliceLister {
 	return discoveryv1EndpointSliceLister{i.TypedEndpointSliceInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1519,6 +1777,8 @@ func (v eventsv1Version) Events() eventsv1informers.TypedEventInformer {
 type eventsv1EventInformer struct {
 	eventsv1informers.TypedEventInformer
 }
+
+func (i eventsv1EventInformer) StockValue() any { return i.TypedEventInformer }
 
 func (i eventsv1EventInformer) Lister() eventsv1listers.EventLister {
 	return eventsv1EventLister{i.TypedEventInformer.Lister(), i.Informer().GetIndexer()}
@@ -1569,6 +1829,8 @@ type flowcontrolv1FlowSchemaInformer struct {
 	flowcontrolv1informers.TypedFlowSchemaInformer
 }
 
+func (i flowcontrolv1FlowSchemaInformer) StockValue() any { return i.TypedFlowSchemaInformer }
+
 func (i flowcontrolv1FlowSchemaInformer) Lister() flowcontrolv1listers.FlowSchemaLister {
 	return flowcontrolv1FlowSchemaLister{i.TypedFlowSchemaInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1588,6 +1850,10 @@ func (v flowcontrolv1Version) PriorityLevelConfigurations() flowcontrolv1informe
 
 type flowcontrolv1PriorityLevelConfigurationInformer struct {
 	flowcontrolv1informers.TypedPriorityLevelConfigurationInformer
+}
+
+func (i flowcontrolv1PriorityLevelConfigurationInformer) StockValue() any {
+	return i.TypedPriorityLevelConfigurationInformer
 }
 
 func (i flowcontrolv1PriorityLevelConfigurationInformer) Lister() flowcontrolv1listers.PriorityLevelConfigurationLister {
@@ -1625,6 +1891,8 @@ type networkingv1IPAddressInformer struct {
 	networkingv1informers.TypedIPAddressInformer
 }
 
+func (i networkingv1IPAddressInformer) StockValue() any { return i.TypedIPAddressInformer }
+
 func (i networkingv1IPAddressInformer) Lister() networkingv1listers.IPAddressLister {
 	return networkingv1IPAddressLister{i.TypedIPAddressInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1646,6 +1914,8 @@ type networkingv1IngressClassInformer struct {
 	networkingv1informers.TypedIngressClassInformer
 }
 
+func (i networkingv1IngressClassInformer) StockValue() any { return i.TypedIngressClassInformer }
+
 func (i networkingv1IngressClassInformer) Lister() networkingv1listers.IngressClassLister {
 	return networkingv1IngressClassLister{i.TypedIngressClassInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1666,6 +1936,8 @@ func (v networkingv1Version) Ingresses() networkingv1informers.TypedIngressInfor
 type networkingv1IngressInformer struct {
 	networkingv1informers.TypedIngressInformer
 }
+
+func (i networkingv1IngressInformer) StockValue() any { return i.TypedIngressInformer }
 
 func (i networkingv1IngressInformer) Lister() networkingv1listers.IngressLister {
 	return networkingv1IngressLister{i.TypedIngressInformer.Lister(), i.Informer().GetIndexer()}
@@ -1702,6 +1974,8 @@ type networkingv1NetworkPolicyInformer struct {
 	networkingv1informers.TypedNetworkPolicyInformer
 }
 
+func (i networkingv1NetworkPolicyInformer) StockValue() any { return i.TypedNetworkPolicyInformer }
+
 func (i networkingv1NetworkPolicyInformer) Lister() networkingv1listers.NetworkPolicyLister {
 	return networkingv1NetworkPolicyLister{i.TypedNetworkPolicyInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1737,6 +2011,8 @@ type networkingv1ServiceCIDRInformer struct {
 	networkingv1informers.TypedServiceCIDRInformer
 }
 
+func (i networkingv1ServiceCIDRInformer) StockValue() any { return i.TypedServiceCIDRInformer }
+
 func (i networkingv1ServiceCIDRInformer) Lister() networkingv1listers.ServiceCIDRLister {
 	return networkingv1ServiceCIDRLister{i.TypedServiceCIDRInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1770,6 +2046,8 @@ type nodev1RuntimeClassInformer struct {
 	nodev1informers.TypedRuntimeClassInformer
 }
 
+func (i nodev1RuntimeClassInformer) StockValue() any { return i.TypedRuntimeClassInformer }
+
 func (i nodev1RuntimeClassInformer) Lister() nodev1listers.RuntimeClassLister {
 	return nodev1RuntimeClassLister{i.TypedRuntimeClassInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1801,6 +2079,10 @@ func (v policyv1Version) PodDisruptionBudgets() policyv1informers.TypedPodDisrup
 
 type policyv1PodDisruptionBudgetInformer struct {
 	policyv1informers.TypedPodDisruptionBudgetInformer
+}
+
+func (i policyv1PodDisruptionBudgetInformer) StockValue() any {
+	return i.TypedPodDisruptionBudgetInformer
 }
 
 func (i policyv1PodDisruptionBudgetInformer) Lister() policyv1listers.PodDisruptionBudgetLister {
@@ -1850,6 +2132,8 @@ type rbacv1ClusterRoleBindingInformer struct {
 	rbacv1informers.TypedClusterRoleBindingInformer
 }
 
+func (i rbacv1ClusterRoleBindingInformer) StockValue() any { return i.TypedClusterRoleBindingInformer }
+
 func (i rbacv1ClusterRoleBindingInformer) Lister() rbacv1listers.ClusterRoleBindingLister {
 	return rbacv1ClusterRoleBindingLister{i.TypedClusterRoleBindingInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1871,6 +2155,8 @@ type rbacv1ClusterRoleInformer struct {
 	rbacv1informers.TypedClusterRoleInformer
 }
 
+func (i rbacv1ClusterRoleInformer) StockValue() any { return i.TypedClusterRoleInformer }
+
 func (i rbacv1ClusterRoleInformer) Lister() rbacv1listers.ClusterRoleLister {
 	return rbacv1ClusterRoleLister{i.TypedClusterRoleInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1891,6 +2177,8 @@ func (v rbacv1Version) RoleBindings() rbacv1informers.TypedRoleBindingInformer {
 type rbacv1RoleBindingInformer struct {
 	rbacv1informers.TypedRoleBindingInformer
 }
+
+func (i rbacv1RoleBindingInformer) StockValue() any { return i.TypedRoleBindingInformer }
 
 func (i rbacv1RoleBindingInformer) Lister() rbacv1listers.RoleBindingLister {
 	return rbacv1RoleBindingLister{i.TypedRoleBindingInformer.Lister(), i.Informer().GetIndexer()}
@@ -1926,6 +2214,8 @@ func (v rbacv1Version) Roles() rbacv1informers.TypedRoleInformer {
 type rbacv1RoleInformer struct {
 	rbacv1informers.TypedRoleInformer
 }
+
+func (i rbacv1RoleInformer) StockValue() any { return i.TypedRoleInformer }
 
 func (i rbacv1RoleInformer) Lister() rbacv1listers.RoleLister {
 	return rbacv1RoleLister{i.TypedRoleInformer.Lister(), i.Informer().GetIndexer()}
@@ -1974,6 +2264,8 @@ type resourcev1DeviceClassInformer struct {
 	resourcev1informers.TypedDeviceClassInformer
 }
 
+func (i resourcev1DeviceClassInformer) StockValue() any { return i.TypedDeviceClassInformer }
+
 func (i resourcev1DeviceClassInformer) Lister() resourcev1listers.DeviceClassLister {
 	return resourcev1DeviceClassLister{i.TypedDeviceClassInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -1995,6 +2287,8 @@ type resourcev1DeviceTaintRuleInformer struct {
 	resourcev1informers.TypedDeviceTaintRuleInformer
 }
 
+func (i resourcev1DeviceTaintRuleInformer) StockValue() any { return i.TypedDeviceTaintRuleInformer }
+
 func (i resourcev1DeviceTaintRuleInformer) Lister() resourcev1listers.DeviceTaintRuleLister {
 	return resourcev1DeviceTaintRuleLister{i.TypedDeviceTaintRuleInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2014,6 +2308,10 @@ func (v resourcev1Version) ResourceClaimTemplates() resourcev1informers.TypedRes
 
 type resourcev1ResourceClaimTemplateInformer struct {
 	resourcev1informers.TypedResourceClaimTemplateInformer
+}
+
+func (i resourcev1ResourceClaimTemplateInformer) StockValue() any {
+	return i.TypedResourceClaimTemplateInformer
 }
 
 func (i resourcev1ResourceClaimTemplateInformer) Lister() resourcev1listers.ResourceClaimTemplateLister {
@@ -2051,6 +2349,8 @@ type resourcev1ResourceClaimInformer struct {
 	resourcev1informers.TypedResourceClaimInformer
 }
 
+func (i resourcev1ResourceClaimInformer) StockValue() any { return i.TypedResourceClaimInformer }
+
 func (i resourcev1ResourceClaimInformer) Lister() resourcev1listers.ResourceClaimLister {
 	return resourcev1ResourceClaimLister{i.TypedResourceClaimInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2085,6 +2385,8 @@ func (v resourcev1Version) ResourceSlices() resourcev1informers.TypedResourceSli
 type resourcev1ResourceSliceInformer struct {
 	resourcev1informers.TypedResourceSliceInformer
 }
+
+func (i resourcev1ResourceSliceInformer) StockValue() any { return i.TypedResourceSliceInformer }
 
 func (i resourcev1ResourceSliceInformer) Lister() resourcev1listers.ResourceSliceLister {
 	return resourcev1ResourceSliceLister{i.TypedResourceSliceInformer.Lister(), i.Informer().GetIndexer()}
@@ -2121,6 +2423,8 @@ type schedulingv1PriorityClassInformer struct {
 	schedulingv1informers.TypedPriorityClassInformer
 }
 
+func (i schedulingv1PriorityClassInformer) StockValue() any { return i.TypedPriorityClassInformer }
+
 func (i schedulingv1PriorityClassInformer) Lister() schedulingv1listers.PriorityClassLister {
 	return schedulingv1PriorityClassLister{i.TypedPriorityClassInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2154,6 +2458,8 @@ type storagev1CSIDriverInformer struct {
 	storagev1informers.TypedCSIDriverInformer
 }
 
+func (i storagev1CSIDriverInformer) StockValue() any { return i.TypedCSIDriverInformer }
+
 func (i storagev1CSIDriverInformer) Lister() storagev1listers.CSIDriverLister {
 	return storagev1CSIDriverLister{i.TypedCSIDriverInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2175,6 +2481,8 @@ type storagev1CSINodeInformer struct {
 	storagev1informers.TypedCSINodeInformer
 }
 
+func (i storagev1CSINodeInformer) StockValue() any { return i.TypedCSINodeInformer }
+
 func (i storagev1CSINodeInformer) Lister() storagev1listers.CSINodeLister {
 	return storagev1CSINodeLister{i.TypedCSINodeInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2194,6 +2502,10 @@ func (v storagev1Version) CSIStorageCapacities() storagev1informers.TypedCSIStor
 
 type storagev1CSIStorageCapacityInformer struct {
 	storagev1informers.TypedCSIStorageCapacityInformer
+}
+
+func (i storagev1CSIStorageCapacityInformer) StockValue() any {
+	return i.TypedCSIStorageCapacityInformer
 }
 
 func (i storagev1CSIStorageCapacityInformer) Lister() storagev1listers.CSIStorageCapacityLister {
@@ -2231,6 +2543,8 @@ type storagev1StorageClassInformer struct {
 	storagev1informers.TypedStorageClassInformer
 }
 
+func (i storagev1StorageClassInformer) StockValue() any { return i.TypedStorageClassInformer }
+
 func (i storagev1StorageClassInformer) Lister() storagev1listers.StorageClassLister {
 	return storagev1StorageClassLister{i.TypedStorageClassInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2252,6 +2566,8 @@ type storagev1VolumeAttachmentInformer struct {
 	storagev1informers.TypedVolumeAttachmentInformer
 }
 
+func (i storagev1VolumeAttachmentInformer) StockValue() any { return i.TypedVolumeAttachmentInformer }
+
 func (i storagev1VolumeAttachmentInformer) Lister() storagev1listers.VolumeAttachmentLister {
 	return storagev1VolumeAttachmentLister{i.TypedVolumeAttachmentInformer.Lister(), i.Informer().GetIndexer()}
 }
@@ -2271,6 +2587,10 @@ func (v storagev1Version) VolumeAttributesClasses() storagev1informers.TypedVolu
 
 type storagev1VolumeAttributesClassInformer struct {
 	storagev1informers.TypedVolumeAttributesClassInformer
+}
+
+func (i storagev1VolumeAttributesClassInformer) StockValue() any {
+	return i.TypedVolumeAttributesClassInformer
 }
 
 func (i storagev1VolumeAttributesClassInformer) Lister() storagev1listers.VolumeAttributesClassLister {
@@ -2306,6 +2626,10 @@ func (v storagemigrationv1Version) StorageVersionMigrations() storagemigrationv1
 
 type storagemigrationv1StorageVersionMigrationInformer struct {
 	storagemigrationv1informers.TypedStorageVersionMigrationInformer
+}
+
+func (i storagemigrationv1StorageVersionMigrationInformer) StockValue() any {
+	return i.TypedStorageVersionMigrationInformer
 }
 
 func (i storagemigrationv1StorageVersionMigrationInformer) Lister() storagemigrationv1listers.StorageVersionMigrationLister {

@@ -45,7 +45,7 @@ var informersOfSecrets = map[string]func(*world) hasStatus{
 		return i.(hasStatus)
 	},
 	"clientgo": func(w *world) hasStatus {
-		secrets := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(w.config)).CoreV1().Secrets("")
+		secrets := kubernetes.NewForConfigOrDie(w.config).CoreV1().Secrets("")
 		i := clientgo.NewSharedIndexInformer(clientgo.ListWatch(secrets, nil), &corev1.Secret{}, 0, nil)
 		go i.RunWithContext(klog.NewContext(w.Context(), ctrl.Log))
 		return i.(hasStatus)

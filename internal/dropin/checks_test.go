@@ -31,7 +31,7 @@ func onListFaults(t *testing.T, test func(*contract.World, harktest.Fault)) {
 	} {
 		fault.Verb = "list"
 		t.Run(name, func(t *testing.T) {
-			contract.OnBoth(t, contract.Wrapped, func(w *contract.World) { test(w, fault) })
+			contract.OnBoth(t, contract.Plain, func(w *contract.World) { test(w, fault) })
 		})
 	}
 }
@@ -92,7 +92,7 @@ func TestInformer_noticesARestoreAlthoughListsFailAtFirst(t *testing.T) {
 
 func TestInformer_followsBySlowListsIfItMayNotWatch(t *testing.T) {
 	for delay, want := range map[time.Duration]int{15 * time.Second: 10, 50 * time.Second: 5} {
-		contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 			w.Put("a=0")
 			w.Server.Inject(harktest.Fault{Verb: "watch", Code: 403})
 			w.Server.Inject(harktest.Fault{Verb: "list", Delay: delay})
@@ -141,13 +141,17 @@ func TestInformer_checksOnceAfterALongOutage(t *testing.T) {
 				limits = append(limits, r.Query.Get("limit"))
 			}
 		}
-		contract.Expect(w, w.Differs("restore-check", `[]`, `["1"]`), fmt.Sprintf("%q", limits))
+		want := w.Differs("restore-check", `[]`, `["1"]`)
+		if w.HasWrapperType {
+			want = `[]` // the versions of such a client may mean nothing
+		}
+		contract.Expect(w, want, fmt.Sprintf("%q", limits))
 	})
 }
 
 func TestInformer_checksOnlyWithASpareTokenButWaitsForTheAnswer(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+		w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
 		limiter := flowcontrol.NewTokenBucketRateLimiter(1, 1)
 		w.Config.RateLimiter = limiter
 		w.Client = kubernetes.NewForConfigOrDie(w.Config)
@@ -176,7 +180,7 @@ func TestInformer_checksOnlyWithASpareTokenButWaitsForTheAnswer(t *testing.T) {
 // Checks use only spare tokens, and this program leaves none.
 func TestInformer_followsByListsAlthoughTheRateLimiterIsCrowded(t *testing.T) {
 	for _, code := range []int{403, 405, 503} {
-		contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+		contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 			config := rest.CopyConfig(w.Config)
 			config.RateLimiter = flowcontrol.NewTokenBucketRateLimiter(1, 1)
 			go wait.UntilWithContext(w.Context(), func(ctx context.Context) { _ = config.RateLimiter.Wait(ctx) }, 0)

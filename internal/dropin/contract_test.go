@@ -346,7 +346,7 @@ func TestHandler_getsResyncsAtItsPeriod(t *testing.T) {
 		// If the informer has no period, its handlers get no resyncs.
 		{0, new(time.Second), "0"},
 	} {
-		contract.OnEachClient(t, contract.Wrapped, func(w *contract.World) {
+		contract.OnEachClient(t, contract.Plain, func(w *contract.World) {
 			w.Build("", nil, informers.WithCustomResyncConfig(
 				map[metav1.Object]time.Duration{&corev1.ConfigMap{}: c.informer}))
 			var events contract.Record
@@ -413,7 +413,7 @@ func TestIndexer_findsObjects(t *testing.T) {
 
 // Some programs pick the first object of a list, and rely on getting to all of them.
 func TestIndexer_variesTheOrderOfAList(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped[:1], func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain[:1], func(w *contract.World) {
 		w.Put("a=1", "b=1", "c=1")
 		w.Start()
 
@@ -496,7 +496,7 @@ func TestTransform_seesEachObjectFirstAndOnce(t *testing.T) {
 }
 
 func TestTransform_seesTheObjectsOfAStreamingList(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped[:1], func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain[:1], func(w *contract.World) {
 		w.Build("", nil, informers.WithTransform(contract.AppendT))
 		w.Put("a=1")
 		w.Start()
@@ -505,7 +505,7 @@ func TestTransform_seesTheObjectsOfAStreamingList(t *testing.T) {
 }
 
 func TestTransform_thatFailsForADeletion(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		var isBroken atomic.Bool
 		rig.Must(w, w.Informer.SetTransform(func(obj any) (any, error) {
 			if isBroken.Load() {

@@ -140,10 +140,6 @@ func (i *SharedIndexInformer) toStored(received receivedObject) (object *wire.Ob
 
 // transformAndEncode does the work of toStored. The caller holds i.transforming.
 func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire.Object, error) {
-	if err := i.checkNamespace(received.key.Namespace); err != nil {
-		return nil, err
-	}
-
 	value := received.value
 	if value == nil && received.encoded != nil { // see source.checkOnly
 		return i.compact(received.encoded, nil, received.isText(received.encoded), received.prepared), nil
@@ -204,16 +200,6 @@ func (i *SharedIndexInformer) wireFormOf(value any, received receivedObject) *wi
 		return nil
 	}
 	return encoded
-}
-
-// checkNamespace enforces RequireNamespace. A cluster-scoped object passes.
-func (i *SharedIndexInformer) checkNamespace(namespace string) error {
-	isRestricted := i.namespace != "" && namespace != ""
-	if isRestricted && namespace != i.namespace {
-		return fmt.Errorf("the factory is for the namespace %q: "+
-			"pass clientgo.Use a client for that namespace", i.namespace)
-	}
-	return nil
 }
 
 // encode returns the stored form of a value, which is normally its compact flat form.

@@ -13,7 +13,7 @@ import (
 // oldServers have no streaming lists, so an informer begins with an ordinary one.
 var oldServers = []contract.Backend{
 	{Title: "by default", IsOld: true},
-	{Title: "unwrapped", IsOld: true, IsUnwrapped: true},
+	{Title: "wrapper type", IsOld: true, HasWrapperType: true},
 	{Title: "own writes", IsOld: true, ReadsOwnWrites: true},
 }
 

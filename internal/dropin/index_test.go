@@ -49,7 +49,7 @@ func TestIndex_thatFailsEndsTheProcess(t *testing.T) {
 
 	if name, arrival, isChild := strings.Cut(os.Getenv(variable), " "); isChild {
 		synctest.Test(t, func(t *testing.T) {
-			w := contract.NewWorld(t, contract.Wrapped[0], informers[name])
+			w := contract.NewWorld(t, contract.Plain[0], informers[name])
 			rig.Must(t, w.Informer.AddIndexers(failingIndex))
 			if arrival == "listed" {
 				w.Put("b=1")

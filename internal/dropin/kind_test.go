@@ -132,7 +132,7 @@ func TestWatch_listsAfterAnEventOfAnotherKind(t *testing.T) {
 }
 
 func TestInformer_ignoresTheKindThatATypedExampleNames(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		newInformer := cache.NewSharedIndexInformer
 		if w.IsHark {
 			newInformer = clientgo.NewSharedIndexInformer

@@ -250,7 +250,7 @@ func TestWatchErrorHandler_mayBeSlowAndPanic(t *testing.T) {
 }
 
 func TestWatchErrorHandler_learnsOfListsThatAlwaysExpire(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped[1:], func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain[1:], func(w *contract.World) {
 		var calls contract.Record
 		rig.Must(w, w.Informer.SetWatchErrorHandler(func(*cache.Reflector, error) { calls.Add("error") }))
 		w.Server.Inject(harktest.Fault{Verb: "list", Code: 410})

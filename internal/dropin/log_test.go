@@ -91,7 +91,7 @@ func TestInformer_logsThatResponsesInCBORWaitForTheWatch(t *testing.T) {
 func TestInformer_namesTheResourceInTheErrorOfAList(t *testing.T) {
 	for _, clientType := range contract.ClientTypes {
 		synctest.Test(t, func(t *testing.T) {
-			w := contract.NewWorld(t, contract.Backend{ClientType: clientType, IsUnwrapped: true}, contract.Hark)
+			w := contract.NewWorld(t, contract.Backend{ClientType: clientType}, contract.Hark)
 			var errs contract.Record
 			rig.Must(w, w.Informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) {
 				isNamed := strings.Contains(strings.ToLower(err.Error()), "configmap")
@@ -176,7 +176,7 @@ func TestInformer_logsOnceIfAListerKeepsMostObjectsDecoded(t *testing.T) {
 func TestInformer_namesTheRemedyForAStreamingListWithoutBookmarks(t *testing.T) {
 	for _, format := range []string{"changed=%d", "new%d=1"} {
 		synctest.Test(t, func(t *testing.T) {
-			w := contract.NewWorld(t, contract.Wrapped[0], contract.Hark)
+			w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
 			w.Server.Inject(harktest.Fault{Verb: "watch", NoBookmarks: true})
 			w.Start()
 

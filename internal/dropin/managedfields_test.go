@@ -24,7 +24,7 @@ func managedFieldsOf(w *contract.World) map[string]bool {
 
 func TestInformer_dropsManagedFieldsIfItsClientWould(t *testing.T) {
 	contract.OnBoth(t, contract.Servers, func(w *contract.World) {
-		isDecodedByClient := !w.IsHark || w.IsUnwrapped && !w.IsByWrap
+		isDecodedByClient := !w.IsHark || w.HasWrapperType
 		if isDecodedByClient && !canDropManagedFields {
 			w.Skip("this version of client-go has no DropManagedFields")
 		}

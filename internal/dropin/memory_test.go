@@ -32,7 +32,7 @@ func TestTransform_holdsOnlyTheStringsThatItKeeps(t *testing.T) {
 	const objects, entries, keptEvery = 300, 80, 8
 
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := newProtobufWorld(t, contract.Wrapped[0])
+		w := newProtobufWorld(t, contract.Plain[0])
 		data := map[string]string{}
 		for n := range entries {
 			data[fmt.Sprintf("%02d", n)] = strings.Repeat("v", 60)
@@ -68,7 +68,7 @@ func TestTransform_holdsOnlyTheStringsThatItKeeps(t *testing.T) {
 // A handler puts the name into its queue, where a string of the decoder would hold its chunk.
 func TestInformer_givesADecodedObjectTheStoredName(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := newProtobufWorld(t, contract.Wrapped[0])
+		w := newProtobufWorld(t, contract.Plain[0])
 		w.Put("name=1")
 		w.Start()
 		heaptest.Collect()
@@ -84,7 +84,7 @@ func TestInformer_givesADecodedObjectTheStoredName(t *testing.T) {
 // A list would otherwise hold the text a second time, beside its stored form.
 func TestLister_sharesTheTextOfListedObjectsWithTheStore(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := newProtobufWorld(t, contract.Wrapped[0])
+		w := newProtobufWorld(t, contract.Plain[0])
 		putText := func(name string) {
 			object := contract.Object(name + "=1")
 			object.Data = map[string]string{}

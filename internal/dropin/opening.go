@@ -25,7 +25,7 @@ const responseTimeout = 2 * time.Minute
 // openingWatch supervises a watch until it is open. client-go's REST client makes
 // up to eleven attempts without telling its caller, and waits for the rate limiter
 // between them. Only the transport sees these attempts, so it calls attempt for
-// each. Without the transport of LendBodies, the timeout covers all of them.
+// each.
 type openingWatch struct {
 	cancel context.CancelCauseFunc
 

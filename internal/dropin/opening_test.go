@@ -37,7 +37,7 @@ func (w *busyWorld) Wait(ctx context.Context) error {
 
 func startBusyWorld(t *testing.T, retryAfter string) *busyWorld {
 	w := &busyWorld{
-		World:       contract.NewWorld(t, contract.Wrapped[0], contract.Hark),
+		World:       contract.NewWorld(t, contract.Plain[0], contract.Hark),
 		RateLimiter: flowcontrol.NewFakeAlwaysRateLimiter(),
 	}
 

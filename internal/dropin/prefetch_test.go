@@ -58,7 +58,7 @@ func expectLongList(w *contract.World, names []string) {
 }
 
 func TestPrefetch_keepsTheContentOfObjectsThatAreOnlyChecked(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		names := preloadLongList(w)
 		w.Start()
 		expectLongList(w, names)
@@ -94,7 +94,7 @@ func TestPrefetch_keepsTheContentOfTextsThatAreCompressedAhead(t *testing.T) {
 		"transformed":  {transform: addSuffix, suffix: "end"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+			contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 				const count = 200
 				for n := range count {
 					rig.Must(w, w.Server.Preload(rig.ConfigMap(fmt.Sprintf("map-%03d", n), "text", unrelated(n))))
@@ -116,7 +116,7 @@ func TestPrefetch_keepsTheContentOfTextsThatAreCompressedAhead(t *testing.T) {
 
 // The functions use no lock, so the race detector notices if their calls overlap.
 func TestPrefetch_callsTheProgramInTheServersOrder(t *testing.T) {
-	for _, b := range contract.Wrapped {
+	for _, b := range contract.Plain {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, contract.HarkByWrap)
 			names := preloadLongList(w)
@@ -141,7 +141,7 @@ func TestPrefetch_callsTheProgramInTheServersOrder(t *testing.T) {
 }
 
 func TestPrefetch_recoversFromAListThatBreaksOff(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		names := preloadLongList(w)
 		config := w.Server.Config()
 		config.DisableCompression = true
@@ -157,7 +157,7 @@ func TestPrefetch_recoversFromAListThatBreaksOff(t *testing.T) {
 }
 
 func TestPrefetch_holdsBackNoEventAfterTheList(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		w.Start()
 		w.Put("a=1")
 		synctest.Wait()
@@ -192,7 +192,7 @@ func (b countingBody) Read(p []byte) (int, error) {
 
 // The bubble also fails if the stop leaves a goroutine behind.
 func TestPrefetch_readsOnlyALittleAheadOfASlowTransform(t *testing.T) {
-	for _, b := range contract.Wrapped {
+	for _, b := range contract.Plain {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, contract.HarkByWrap)
 			preloadLongList(w)
@@ -246,7 +246,7 @@ func (*slowText) UnmarshalJSON([]byte) error {
 
 // Such a method may use a cache without a lock, which works on client-go 0.37.
 func TestPrefetch_callsTheProgramsOwnDecoderOneAtATime(t *testing.T) {
-	for _, b := range contract.Wrapped {
+	for _, b := range contract.Plain {
 		contract.RunInBubble(t, b.Title, func(t *testing.T) {
 			w := contract.NewWorld(t, b, contract.Hark)
 			names := preloadLongList(w)

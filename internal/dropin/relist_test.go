@@ -69,7 +69,7 @@ func TestRelist_showsNewContentOfAnObjectThatStaysDecoded(t *testing.T) {
 		Replicas int32
 	}
 
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		var replicas atomic.Int32
 		rig.Must(w, w.Informer.SetTransform(func(o any) (any, error) {
 			if m, ok := o.(*corev1.ConfigMap); ok {
@@ -92,7 +92,7 @@ func TestRelist_showsNewContentOfAnObjectThatStaysDecoded(t *testing.T) {
 }
 
 func TestInformer_listsIfTheBookmarkOfAStreamingListLacksItsMark(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped[:1], func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain[:1], func(w *contract.World) {
 		w.Put("a=1")
 		w.Server.Inject(harktest.Fault{Verb: "watch", NoInitialEnd: true})
 		w.Start()
@@ -104,7 +104,7 @@ func TestInformer_listsIfTheBookmarkOfAStreamingListLacksItsMark(t *testing.T) {
 }
 
 func TestFirstList_becomesVisibleInOneStep(t *testing.T) {
-	streaming := []contract.Backend{contract.Wrapped[0], contract.WithOwnWrites[0]}
+	streaming := []contract.Backend{contract.Plain[0], contract.WithOwnWrites[0]}
 	contract.OnEachClient(t, streaming, func(w *contract.World) {
 		w.Put("a=1", "b=1", "c=1")
 		lift := w.Server.Inject(harktest.Fault{Verb: "watch", Silent: true, AfterEvents: 2})

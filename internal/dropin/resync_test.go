@@ -34,7 +34,7 @@ func resyncEvery(w *contract.World, period time.Duration) (addHandler func(time.
 }
 
 func TestResync_comesAtMultiplesOfTheShortestPeriodBeforeTheStart(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		addHandler := resyncEvery(w, 10*time.Second)
 		long := addHandler(10 * time.Second)
 		short := addHandler(4 * time.Second)
@@ -52,7 +52,7 @@ func TestResync_comesAtMultiplesOfTheShortestPeriodBeforeTheStart(t *testing.T) 
 }
 
 func TestResync_countsFromTheEndOfTheFirstList(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped[1:], func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain[1:], func(w *contract.World) {
 		times := resyncEvery(w, 10*time.Second)(10 * time.Second)
 		w.Server.Inject(harktest.Fault{Verb: "list", Delay: 7 * time.Second})
 		w.Start()
@@ -62,7 +62,7 @@ func TestResync_countsFromTheEndOfTheFirstList(t *testing.T) {
 }
 
 func TestResync_queuesUpForASlowHandler(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		w.Put("a=1")
 		var events contract.Record
 		w.Add(cache.ResourceEventHandlerFuncs{
@@ -78,7 +78,7 @@ func TestResync_queuesUpForASlowHandler(t *testing.T) {
 }
 
 func TestResync_waitsWhileListsFailAndCountsFromTheNext(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		times := resyncEvery(w, 10*time.Minute)(10 * time.Minute)
 		w.Start()
 		time.Sleep(time.Minute)

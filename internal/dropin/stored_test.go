@@ -153,7 +153,7 @@ func TestInformer_doesNotSyncWhileAListedObjectIsMalformed(t *testing.T) {
 }
 
 func TestInformer_transformsUnchangedProtobufInARelist(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		w.Connect(withContentType(w.Config, wire.ContentTypeProtobuf))
 		w.Build("", nil)
 
@@ -192,7 +192,7 @@ func TestInformer_hasOnePointerForAVersionInTwoEncodings(t *testing.T) {
 }
 
 func TestInformer_indexesAListedObjectWhileItIsDecoded(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		w.Connect(withContentType(w.Config, wire.ContentTypeProtobuf))
 		w.Build("", nil)
 
@@ -220,7 +220,7 @@ func TestInformer_indexesAListedObjectWhileItIsDecoded(t *testing.T) {
 }
 
 func TestInformer_fillsAnIndexThatIsAddedDuringAList(t *testing.T) {
-	contract.OnBoth(t, contract.Wrapped, func(w *contract.World) {
+	contract.OnBoth(t, contract.Plain, func(w *contract.World) {
 		// client-go would hold a mutex during the sleep, which stops the virtual clock.
 		if !w.IsHark {
 			return
@@ -245,7 +245,7 @@ func TestInformer_fillsAnIndexThatIsAddedDuringAList(t *testing.T) {
 
 func TestCopy_sharesTheTextOfProtobuf(t *testing.T) {
 	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := newProtobufWorld(t, contract.Wrapped[0])
+		w := newProtobufWorld(t, contract.Plain[0])
 		sent := contract.Object("a=1")
 		sent.Data = map[string]string{"text": strings.Repeat("some text ", 1000)}
 		w.PutObject(sent)

@@ -202,10 +202,7 @@ func (c *client) awaitSync(ctx context.Context, synced <-chan struct{}) {
 func runClientGo(ctx context.Context, c *client) error { return runInformer(ctx, c, false) }
 
 // runDropIn runs the same program, ported to clientgo.
-func runDropIn(ctx context.Context, c *client) error {
-	c.config = clientgo.WrapConfig(c.config)
-	return runInformer(ctx, c, true)
-}
+func runDropIn(ctx context.Context, c *client) error { return runInformer(ctx, c, true) }
 
 // newInformer returns Hark's or client-go's informer for the objects of a client.
 func newInformer[L runtime.Object](

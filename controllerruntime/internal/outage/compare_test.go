@@ -41,10 +41,6 @@ var tolerated = []struct{ shape, event, side, figure string }{
 	// the run ends.
 	{"(200|50)-namespaces,.*", "restore,(no-route|503)", "clientgo", "lists"},
 
-	// Both sides log each failed try, but Hark tries more often. Only WrapConfig
-	// gives its informers a common limit for these lines.
-	{".*,unwrapped", "restore,no-route", "clientgo", "logs"},
-
 	// After a long restart, Hark's lists come sooner than the peer's, and so closer
 	// together. Both have lost their Lease by then, and Hark's caches are current
 	// first.
@@ -109,7 +105,7 @@ func (c cell) figures(r result) []figure {
 	// When a long event ends, either side may be anywhere in its longest backoff.
 	backoff := 5 + min(r.length.Seconds(), 36)
 	current := figure{"current", r.current.Seconds(), 1.25, backoff}
-	if c.event.hasQuickRecovery && !c.shape.isHandwritten && !c.shape.isUnwrapped {
+	if c.event.hasQuickRecovery && !c.shape.isHandwritten {
 		current.factor = 0.5
 		current.slack = 0
 	}

@@ -39,11 +39,6 @@ var shapes = []shape{
 		skips: "hark.*",
 	},
 	{
-		name: "60-kinds,unwrapped", habits: mixed(58), qps: 5, burst: 10, isUnwrapped: true,
-		usual: "refused-1s",
-		skips: "hark.*",
-	},
-	{
 		name: "200-namespaces,qps-5", namespaces: 200, qps: 5, burst: 10,
 		usual: "refused-1s",
 		skips: "harkctrl.*",

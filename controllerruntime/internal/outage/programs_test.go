@@ -161,7 +161,7 @@ func lead(ctx context.Context, api kubernetes.Interface, lease string, onLoss fu
 // clientset does if its QPS is set.
 func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGroup) getter {
 	w.sharesLimiter = w.qps != noLimit
-	config := w.clientGoConfig(s)
+	config := w.config()
 	api, custom := kubernetes.NewForConfigOrDie(config), dynamic.NewForConfigOrDie(config)
 	running.Go(func() { w.keepWriting(ctx, api) })
 	running.Go(func() { w.keepLease(ctx, api) })
@@ -214,14 +214,6 @@ func (w *world) startClientGo(ctx context.Context, s side, running *sync.WaitGro
 		})
 	}
 	return get
-}
-
-// clientGoConfig returns the config for the side clientGo or harkClientGo.
-func (w *world) clientGoConfig(s side) *rest.Config {
-	if s == harkClientGo && !w.isUnwrapped {
-		return clientgo.WrapConfig(w.config())
-	}
-	return w.config()
 }
 
 // newInformer returns an informer for the side clientGo or harkClientGo.

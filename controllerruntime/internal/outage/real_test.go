@@ -67,7 +67,6 @@ func leadThroughRefusals(t *testing.T, config *rest.Config, s shape, side side, 
 	refuseFor := installRefusals(config)
 	newInformer := toolscache.NewSharedIndexInformer
 	if side == harkClientGo {
-		config = clientgo.WrapConfig(config)
 		newInformer = clientgo.NewSharedIndexInformer
 	}
 	api := kubernetes.NewForConfigOrDie(config)

@@ -41,7 +41,6 @@ func TestSequences(t *testing.T) {
 		{name: "any", faults: allFaults},
 		{name: "busy", faults: lostConnections, aftermath: rejections},
 		{name: "restore", faults: allFaults, hasRestore: true},
-		{name: "unwrapped", faults: allFaults, shape: shape{isUnwrapped: true}},
 		{name: "handwritten", faults: allFaults, shape: shape{isHandwritten: true}, margin: 0.05},
 	} {
 		t.Run(g.name, g.compare)
@@ -232,7 +231,7 @@ func restoreRecentBackup(w *world) {
 func (g group) play(t *testing.T, seed uint64, script []step, s side) (o outcome) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, g.shape, event{isOldServer: seed&1 != 0}, seed)
-		config := w.clientGoConfig(s)
+		config := w.config()
 		if seed&2 != 0 {
 			config.ContentType = runtime.ContentTypeJSON
 		}

@@ -42,8 +42,6 @@ type shape struct {
 	sharesLimiter bool
 	// isHandwritten gives the informers of clientgo a plain cache.ListWatch.
 	isHandwritten bool
-	// isUnwrapped leaves out clientgo.WrapConfig.
-	isUnwrapped bool
 
 	// short and usual are patterns for the events to play with and without -short.
 	short, usual string

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -94,9 +93,9 @@ func handleOnClientGo(config *rest.Config, calls *counter) func(context.Context)
 }
 
 func handleOnDropIn(config *rest.Config, calls *counter) func(context.Context) error {
-	api := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(config))
+	api := kubernetes.NewForConfigOrDie(config)
 	factory := informers.NewSharedInformerFactory(api, 0)
-	utilruntime.Must(clientgo.Use(factory, api.CoreV1().Pods(""), nil))
+	clientgo.Use(factory.Core().V1().Pods(), api.CoreV1().Pods)
 	return handleOnFactory(factory, calls)
 }
 

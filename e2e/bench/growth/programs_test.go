@@ -75,10 +75,10 @@ type listers struct {
 }
 
 func newListers(config *rest.Config, changes *counter, resync time.Duration) program {
-	api := kubernetes.NewForConfigOrDie(clientgo.WrapConfig(config))
+	api := kubernetes.NewForConfigOrDie(config)
 	factory := informers.NewSharedInformerFactoryWithOptions(api, time.Second,
 		informers.WithTransform(runtimecache.TransformStripManagedFields()))
-	utilruntime.Must(clientgo.Use(factory, api.CoreV1().Pods(""), nil))
+	clientgo.Use(factory.Core().V1().Pods(), api.CoreV1().Pods)
 
 	pods := factory.Core().V1().Pods().Informer()
 	return listers{dropIn: newDropIn(pods, changes, resync), pods: pods}

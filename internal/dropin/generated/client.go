@@ -12,9 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/watchlist"
 	"k8s.io/klog/v2"
@@ -22,40 +19,43 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 )
 
-// Client is the client of one kind, whose lists have the type L.
-type Client[L runtime.Object] interface {
-	List(context.Context, metav1.ListOptions) (L, error)
+// ClientFunc returns the client of one resource in one namespace, such as
+// clientset.CoreV1().Pods(namespace). It has the usual methods List and Watch. No
+// interface can say so, because the result of List differs between kinds.
+type ClientFunc func() any
+
+type watcher interface {
 	Watch(context.Context, metav1.ListOptions) (apiwatch.Interface, error)
 }
 
-// Source returns the ListerWatcher for the informer of a factory. If the
-// client returns the server's responses unchanged, the result is a
-// dropin.Direct, which lets the informer decode the responses itself. Any other
-// client may filter or change objects, so the informer takes only what that client
-// returns.
-func Source[L runtime.Object](
-	clientset any, client Client[L], tweak func(*metav1.ListOptions),
-) cache.ListerWatcher {
-	lw := ListWatch(client, tweak)
-	if IsDirect(client) {
-		return dropin.Direct{ListerWatcherWithContext: lw}
-	}
+// Source returns the ListerWatcher for the informer of a factory. Like a generated one,
+// it leaves the clientset alone until the start. resource may be zero: see
+// dropin.Deferred.
+//
+// If the client is direct (see LendingCopy), the informer decodes the responses itself.
+// From any other client it takes only what that client returns.
+func Source(
+	clientset any, resource schema.GroupVersionResource, clientOf ClientFunc, tweak func(*metav1.ListOptions),
+) dropin.Deferred {
+	connect := func() cache.ListerWatcher {
+		client := clientOf()
+		if lending, isDirect := LendingCopy(client); isDirect {
+			return dropin.Direct{ListerWatcherWithContext: ListWatch(func() any { return lending }, tweak)}
+		}
 
-	// Tell the user that this client lacks the low peak, unless it is a
-	// fake: the advice to use a real client is of no use in a unit test. A
-	// generated fake clientset is recognized by declaring that it cannot stream
-	// lists.
-	if isFake := watchlist.DoesClientNotSupportWatchListSemantics(clientset); !isFake {
-		LogIndirect(client)
+		// The advice to use a real client is of no use in a unit test. A fake clientset is
+		// recognized by declaring that it cannot stream lists.
+		if isFake := watchlist.DoesClientNotSupportWatchListSemantics(clientset); !isFake {
+			LogIndirect(client)
+		}
+		return cache.ToListWatcherWithWatchListSemantics(ListWatch(clientOf, tweak), clientset)
 	}
-	return cache.ToListWatcherWithWatchListSemantics(lw, clientset)
+	return dropin.Deferred{Make: connect, Resource: resource}
 }
 
-// ListWatch returns a cache.ListWatch that lists and watches through a
-// client, and applies tweak to the options of each request. tweak may be nil.
-func ListWatch[L runtime.Object](
-	client Client[L], tweak func(*metav1.ListOptions),
-) *cache.ListWatch {
+// ListWatch returns a cache.ListWatch that asks for the client of each request, and
+// applies tweak to its options. tweak may be nil.
+func ListWatch(clientOf ClientFunc, tweak func(*metav1.ListOptions)) *cache.ListWatch {
 	if tweak == nil {
 		tweak = func(*metav1.ListOptions) {}
 	}
@@ -68,36 +68,45 @@ func ListWatch[L runtime.Object](
 			if o.ResourceVersion == "" {
 				o.ResourceVersionMatch = ""
 			}
-			return client.List(ctx, o)
+			return callList(ctx, clientOf(), o)
 		},
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (apiwatch.Interface, error) {
 			tweak(&o)
-			return client.Watch(ctx, o)
+			return clientOf().(watcher).Watch(ctx, o)
 		},
 	}
 }
 
-// IsDirect reports whether a client is "direct": known to return the server's
-// responses unchanged. That is true of generated, dynamic and metadata clients,
-// but not of fakes and wrappers, which may filter or change objects.
-func IsDirect(client any) bool {
-	// The clients of client-gen 0.31 and later have this method. Their interfaces
-	// do not, so a wrapper that embeds such an interface lacks it.
-	if _, isGenerated := client.(interface{ GetClient() rest.Interface }); isGenerated {
-		return true
+func callList(ctx context.Context, client any, o metav1.ListOptions) (runtime.Object, error) {
+	// With a name that is not a constant, the linker would keep all methods of the program.
+	method := reflect.ValueOf(client).MethodByName("List")
+	results := method.Call([]reflect.Value{reflect.ValueOf(ctx), reflect.ValueOf(o)})
+	list, _ := reflect.TypeAssert[runtime.Object](results[0])
+	err, _ := reflect.TypeAssert[error](results[1])
+	return list, err
+}
+
+// ItemTypeOf returns T if list points to a struct whose field Items is a []T or
+// a []*T. Otherwise it returns nil.
+func ItemTypeOf(list reflect.Type) reflect.Type {
+	if list.Kind() != reflect.Pointer || list.Elem().Kind() != reflect.Struct {
+		return nil
+	}
+	items, exists := list.Elem().FieldByName("Items")
+	if !exists || items.Type.Kind() != reflect.Slice {
+		return nil
 	}
 
-	// Dynamic and metadata clients have no method that tells them from a fake or
-	// a wrapper. Their types are private, so only their constructors can name them.
-	var resource schema.GroupVersionResource
-	dynamicType := reflect.TypeOf(dynamic.New(nil).Resource(resource))
-	metadataType := reflect.TypeOf(new(metadata.Client).Resource(resource))
-	return reflect.TypeOf(client) == dynamicType || reflect.TypeOf(client) == metadataType
+	item := items.Type.Elem()
+	if item.Kind() == reflect.Pointer {
+		return item.Elem()
+	}
+	return item
 }
 
 // LogIndirect tells the user that the informer of a client lacks
 // read-your-writes and the low peak, because the client is not direct: see
-// IsDirect.
+// LendingCopy.
 func LogIndirect(client any) {
 	const message = "A list can need more memory than in client-go, and ReadYourWrites has no effect; " +
 		"to avoid both, use a dynamic client, a metadata client " +

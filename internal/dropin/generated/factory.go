@@ -14,14 +14,13 @@ import (
 )
 
 // NewInformer returns Hark's informer with the index and the metrics that a
-// factory would give to its own. resource is zero if it is unknown.
+// factory would give to its own. The metrics need lw.Resource.
 func NewInformer(
-	factory any, lw cache.ListerWatcher,
-	resource schema.GroupVersionResource, example runtime.Object, resync time.Duration,
+	factory any, lw dropin.Deferred, example runtime.Object, resync time.Duration,
 ) *dropin.SharedIndexInformer {
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
 	informer := dropin.New(lw, example, resync, indexers)
-	informer.SetMetrics(identify(factory, resource, example), nil)
+	informer.SetMetrics(identify(factory, lw.Resource, example), nil)
 	return informer
 }
 
@@ -30,14 +29,15 @@ func NewInformer(
 func identify(
 	factory any, resource schema.GroupVersionResource, example runtime.Object,
 ) cache.InformerNameAndResource {
-	named, hasGetter := factory.(interface{ InformerName() *cache.InformerName })
-	if !hasGetter || named.InformerName() == nil {
+	name := informerNameOf(factory)
+	if name == nil {
 		return cache.InformerNameAndResource{}
 	}
 
 	if resource.Empty() {
 		klog.Background().Info("The informer has no metrics, because its resource is unknown; "+
-			"pass clientgo.Use the generated client, without a wrapper", "type", reflect.TypeOf(example).String())
+			"pass clientgo.Use a method of the generated clientset, without a wrapper",
+			"type", reflect.TypeOf(example).String())
 		return cache.InformerNameAndResource{}
 	}
 
@@ -45,7 +45,15 @@ func identify(
 	if appendsAnS(factory) {
 		resource.Resource = strings.ToLower(reflect.TypeOf(example).Elem().Name()) + "s"
 	}
-	return named.InformerName().WithResource(resource)
+	return name.WithResource(resource)
+}
+
+// informerNameOf returns nil unless the factory has WithInformerName.
+func informerNameOf(factory any) *cache.InformerName {
+	if named, hasGetter := factory.(interface{ InformerName() *cache.InformerName }); hasGetter {
+		return named.InformerName()
+	}
+	return nil
 }
 
 // appendsAnS reports whether a factory labels the metrics of Ingresses with

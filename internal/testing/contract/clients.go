@@ -19,6 +19,7 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/metadata"
 	metadatafake "k8s.io/client-go/metadata/fake"
 	"k8s.io/client-go/metadata/metadatainformer"
@@ -27,6 +28,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/clientgo"
+	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -46,12 +48,12 @@ var (
 
 // OnEachClient runs a test as OnBoth does, and then again with each of
 // ClientTypes. With -short, the additional runs are limited to the backends
-// Wrapped[0] and Fakes[0].
+// Plain[0] and Fakes[0].
 func OnEachClient(t *testing.T, backends []Backend, test func(*World)) {
 	OnBoth(t, backends, test)
 	for _, b := range backends {
-		isUsual := b.Title == Wrapped[0].Title || b.Title == Fakes[0].Title
-		if testing.Short() && !isUsual {
+		isUsual := b.Title == Plain[0].Title || b.Title == Fakes[0].Title
+		if b.HasWrapperType || (testing.Short() && !isUsual) {
 			continue
 		}
 		for _, clientType := range ClientTypes {
@@ -67,6 +69,23 @@ func (w *World) Connect(config *rest.Config) {
 	w.Client = kubernetes.NewForConfigOrDie(config)
 	w.Dynamic = dynamic.NewForConfigOrDie(config)
 	w.Metadata = metadata.NewForConfigOrDie(config)
+	if w.HasWrapperType {
+		w.Client = wrappingClientset{w.Client}
+	}
+}
+
+// wrappingClientset hides the generated client of ConfigMaps: see Backend.HasWrapperType.
+type (
+	wrappingClientset struct{ kubernetes.Interface }
+	wrappingGroup     struct{ typedcorev1.CoreV1Interface }
+)
+
+func (c wrappingClientset) CoreV1() typedcorev1.CoreV1Interface {
+	return wrappingGroup{c.Interface.CoreV1()}
+}
+
+func (g wrappingGroup) ConfigMaps(namespace string) typedcorev1.ConfigMapInterface {
+	return &struct{ typedcorev1.ConfigMapInterface }{g.CoreV1Interface.ConfigMaps(namespace)}
 }
 
 // connectFakes sets the clients to fakes. Fake clients do not share their
@@ -172,6 +191,12 @@ func (w *World) newInformer(
 ) cache.SharedIndexInformer {
 	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
 	switch {
+	case w.ClientType == DynamicClient && w.IsByWrap:
+		factory := dynamicinformer.NewFilteredDynamicSharedInformerFactory(w.Dynamic, resync, namespace, tweak)
+		return harkinformers.WrapDynamic(factory).ForResource(ConfigMaps).Informer()
+	case w.ClientType == MetadataClient && w.IsByWrap:
+		factory := metadatainformer.NewFilteredSharedInformerFactory(w.Metadata, resync, namespace, tweak)
+		return harkinformers.WrapMetadata(factory).ForResource(ConfigMaps).Informer()
 	case w.ClientType == DynamicClient && w.IsHark:
 		lw := clientgo.ListWatch(w.Dynamic.Resource(ConfigMaps).Namespace(namespace), tweak)
 		return clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, resync, indexers)

@@ -20,12 +20,12 @@
 //	+hark          client-go, manager: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
 //	+handwritten   client-go: with +strip, do so by a function of its own
-//	+unwrapped     client-go: with +hark, call Use without WrapConfig, instead of Wrap
 //	+index         client-go: index pods by node
 //	+keep          client-go: a handler keeps the latest version of each pod
 //	+collect       client-go: list all pods periodically, instead of resyncs
 //	+slim          client-go, manager: keep only the fields that +view reads
 //	+dynamic       client-go: use the dynamic client even for a built-in kind
+//	+metadata      client-go: use the metadata client
 //	+queue         manager: use harkctrl.NewQueue
 //	+wrap          manager: wrap the reconciler with harkctrl.Wrap
 //	+dash          manager: add a dashboard

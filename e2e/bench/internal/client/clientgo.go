@@ -5,7 +5,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
@@ -13,6 +12,8 @@ import (
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/metadata"
+	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	clientqueue "k8s.io/client-go/util/workqueue"
@@ -140,7 +141,7 @@ func (j *Job) clientGoReconcile(
 	informer cache.SharedIndexInformer, pods corelisters.PodLister,
 ) func(key string) error {
 	return func(key string) error {
-		if j.Set.Kind != input.Pods || j.has("+dynamic") {
+		if j.Set.Kind != input.Pods || j.has("+dynamic") || j.has("+metadata") {
 			_, _, err := informer.GetIndexer().GetByKey(key)
 			return err
 		}
@@ -159,9 +160,12 @@ func (j *Job) clientGoReconcile(
 
 // clientGoInformer returns an informer for the job's kind. It is a typed
 // informer that uses protobuf, unless the kind is a custom resource or the side
-// has the variant "+dynamic". With "+unwrapped", only pods are supported.
+// has the variant "+dynamic" or "+metadata".
 func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
 	kind := j.Set.Kind
+	if j.has("+metadata") {
+		return j.metadataInformer(config)
+	}
 	if !kind.Protobuf || j.has("+dynamic") {
 		return j.dynamicInformer(config)
 	}
@@ -181,12 +185,7 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 		resync = 0
 	}
 	shared := informers.NewSharedInformerFactory(client, resync)
-	switch {
-	case j.has("+unwrapped"):
-		if err := clientgo.Use(shared, client.CoreV1().Pods(metav1.NamespaceAll), nil); err != nil {
-			return nil, err
-		}
-	case j.has("+hark"):
+	if j.has("+hark") {
 		shared = harkinformers.Wrap(shared)
 	}
 	generic, err := shared.ForResource(kind.GVR)
@@ -198,20 +197,28 @@ func (j *Job) clientGoInformer(config *rest.Config) (cache.SharedIndexInformer, 
 
 // dynamicInformer returns an informer of unstructured objects.
 func (j *Job) dynamicInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
-	if j.has("+hark") {
-		config = clientgo.WrapConfig(config)
-	}
 	client, err := dynamic.NewForConfig(config)
 	if err != nil {
 		return nil, err
 	}
 
-	if !j.has("+hark") {
-		shared := dynamicinformer.NewDynamicSharedInformerFactory(client, j.Resync)
-		return shared.ForResource(j.Set.Kind.GVR).Informer(), nil
+	shared := dynamicinformer.NewDynamicSharedInformerFactory(client, j.Resync)
+	if j.has("+hark") {
+		shared = harkinformers.WrapDynamic(shared)
+	}
+	return shared.ForResource(j.Set.Kind.GVR).Informer(), nil
+}
+
+// metadataInformer returns an informer that keeps only the metadata of objects.
+func (j *Job) metadataInformer(config *rest.Config) (cache.SharedIndexInformer, error) {
+	client, err := metadata.NewForConfig(config)
+	if err != nil {
+		return nil, err
 	}
 
-	lw := clientgo.ListWatch(client.Resource(j.Set.Kind.GVR), nil)
-	indexers := cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}
-	return clientgo.NewSharedIndexInformer(lw, &unstructured.Unstructured{}, j.Resync, indexers), nil
+	shared := metadatainformer.NewSharedInformerFactory(client, j.Resync)
+	if j.has("+hark") {
+		shared = harkinformers.WrapMetadata(shared)
+	}
+	return shared.ForResource(j.Set.Kind.GVR).Informer(), nil
 }

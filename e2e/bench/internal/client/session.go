@@ -159,7 +159,7 @@ func (j *Job) measure() (Result, error) {
 	}
 
 	// No row uses the reads of these variants.
-	onlyUpdates := j.has("+siblings") || j.has("+dynamic") || j.has("+keep")
+	onlyUpdates := j.has("+siblings") || j.has("+dynamic") || j.has("+metadata") || j.has("+keep")
 	if j.ReadFor == 0 || onlyUpdates {
 		return result, nil
 	}

@@ -9,7 +9,6 @@ package rollouts
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -77,10 +76,7 @@ func Start(ctx context.Context, config *rest.Config, way string, start StartFunc
 	if err := s.connect(config, way); err != nil {
 		return nil, err
 	}
-	podFactory, err := s.setUpInformers(way)
-	if err != nil {
-		return nil, err
-	}
+	podFactory := s.setUpInformers(way)
 
 	// The controllers come first, because a factory starts only the informers
 	// that have been requested.
@@ -115,7 +111,7 @@ func (s *Side) connect(config *rest.Config, way string) error {
 
 // setUpInformers sets s.Pods and s.Factory. It returns the factory of s.Pods,
 // which is separate because it has no label selector.
-func (s *Side) setUpInformers(way string) (informers.SharedInformerFactory, error) {
+func (s *Side) setUpInformers(way string) informers.SharedInformerFactory {
 	client := s.Client
 	selectOwn := func(o *metav1.ListOptions) { o.LabelSelector = "app=" + s.Name }
 	strip := informers.WithTransform(stripManagedFields)
@@ -128,23 +124,18 @@ func (s *Side) setUpInformers(way string) (informers.SharedInformerFactory, erro
 		podFactory = harkinformers.Wrap(podFactory)
 		s.Factory = harkinformers.Wrap(s.Factory)
 	case Hark, HarkList:
-		err := errors.Join(
-			clientgo.Use(podFactory, client.CoreV1().Pods(""), nil),
-			clientgo.Use(s.Factory, client.AppsV1().Deployments(""), selectOwn),
-			clientgo.Use(s.Factory, client.AppsV1().ReplicaSets(""), selectOwn),
-			clientgo.Use(s.Factory, client.CoreV1().Services(""), selectOwn),
-			clientgo.Use(s.Factory, client.DiscoveryV1().EndpointSlices(""), selectOwn),
-		)
-		if err != nil {
-			return nil, err
-		}
+		clientgo.Use(podFactory.Core().V1().Pods(), client.CoreV1().Pods)
+		clientgo.Use(s.Factory.Apps().V1().Deployments(), client.AppsV1().Deployments)
+		clientgo.Use(s.Factory.Apps().V1().ReplicaSets(), client.AppsV1().ReplicaSets)
+		clientgo.Use(s.Factory.Core().V1().Services(), client.CoreV1().Services)
+		clientgo.Use(s.Factory.Discovery().V1().EndpointSlices(), client.DiscoveryV1().EndpointSlices)
 	}
 
 	s.Pods = podFactory.Core().V1().Pods()
 	if way == HarkList {
 		s.Pods = podInformer{s.Pods}
 	}
-	return podFactory, nil
+	return podFactory
 }
 
 // stripManagedFields is the transform of all informers, on every side.

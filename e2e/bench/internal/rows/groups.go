@@ -24,7 +24,9 @@ var (
 	listers      = side{"client-go+strip+index", "client-go"}
 	harkListers  = side{"client-go+strip+index+hark", "`clientgo`"}
 	dynamic      = side{"client-go+dynamic+strip", "client-go's dynamic informer"}
-	harkDynamic  = side{"client-go+dynamic+strip+hark", "`clientgo.ListWatch`"}
+	harkDynamic  = side{"client-go+dynamic+strip+hark", "`WrapDynamic`"}
+	metadata     = side{"client-go+metadata", "client-go's metadata informer"}
+	harkMetadata = side{"client-go+metadata+hark", "`WrapMetadata`"}
 	manager      = side{"manager", "controller-runtime"}
 	harkManager  = side{"manager+hark", "`harkctrl`, both with managedFields"}
 	operator     = side{"manager+strip", "controller-runtime"}

@@ -27,7 +27,6 @@ func relistGroup(s Scale) Group {
 
 	trimmedListers := side{"client-go+slim+index", slimmed.title}
 	trimmedOperator := side{"manager+slim", "controller-runtime with a transform to six fields"}
-	unwrapped := side{harkListers.name + "+unwrapped", "`clientgo` without `WrapConfig`"}
 	unstreamed := func(name string, v value, peer, ours side) row {
 		return row{name: name, value: v, peer: peer.with("+unstreamed"), ours: ours.with("+unstreamed")}
 	}
@@ -46,7 +45,6 @@ func relistGroup(s Scale) Group {
 
 			{name: "listers-rss-relisted", value: rss, peer: listers, ours: harkListers},
 			unstreamed("listers-unstreamed-rss", oldRSS, listers, harkListers),
-			unstreamed("listers-unwrapped-unstreamed-rss", oldRSS, listers, unwrapped),
 			unstreamed("listers-unstreamed-start", oldStart, listers, harkListers),
 			{name: "listers-trimmed-heap", value: heap, peer: trimmedListers, ours: harkListers},
 			{name: "listers-trimmed-rss", value: rss, peer: trimmedListers, ours: harkListers},

@@ -1,4 +1,4 @@
-package clientgo
+package generated
 
 import (
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -6,8 +6,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-
-	"github.com/gocampus/hark/internal/dropin/generated"
 )
 
 // typedResourceOf returns the resource of a generated client or its fake. For any
@@ -20,7 +18,7 @@ func typedResourceOf(client any, example runtime.Object) schema.GroupVersionReso
 		return c.Resource()
 	case interface{ GetClient() rest.Interface }:
 		var resource string
-		if generated.ReadField(&resource, client, "resource") {
+		if ReadField(&resource, client, "resource") {
 			return c.GetClient().APIVersion().WithResource(resource)
 		}
 	}
