@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"reflect"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -62,13 +62,14 @@ func (s *source) expectedKind() (kind string, isGuess bool) {
 // encodedItems reads the items of a list from a lent body.
 type encodedItems struct {
 	source *source
+	body   *listBody
 	reader *wire.ListReader
 	frames frameReader // calls reader
 }
 
 func (s *source) readList(ctx context.Context, body *lentBody) *encodedItems {
-	l := &encodedItems{source: s}
-	l.reader = wire.NewListReader(body, body.encoding, s.readerOptions())
+	l := &encodedItems{source: s, body: &listBody{ReadCloser: body, began: time.Now()}}
+	l.reader = wire.NewListReader(l.body, body.encoding, s.readerOptions())
 	l.frames = frameReader{body: body, read: l.read, decode: l.decode, isSerial: s.hasOwnDecoder}
 	l.frames.prefetch(ctx)
 	return l
@@ -97,7 +98,7 @@ func (l *encodedItems) decode(f *frame) {
 func (l *encodedItems) next() (receivedObject, error) {
 	f := l.frames.next()
 	if f.err != nil {
-		l.source.hasFailedToReadList = f.err != io.EOF // io.EOF is the normal end
+		l.source.listFailures.noteEnd(f.err, l.body)
 		return receivedObject{}, f.err
 	}
 	received := f.received
@@ -108,7 +109,7 @@ func (l *encodedItems) next() (receivedObject, error) {
 	value, isUnstructured := received.value.(*unstructured.Unstructured)
 	lacksKind := isUnstructured && value.GetKind() == ""
 	if lacksKind && received.err != nil {
-		l.source.hasFailedToReadList = true
+		l.source.listFailures.noteUnreadable()
 		return receivedObject{}, received.err
 	}
 	return received, nil
