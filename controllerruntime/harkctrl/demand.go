@@ -168,7 +168,7 @@ func (t *trackedInformer) fetch(
 	ctx context.Context, record reads.Record, o *client.ListOptions,
 ) ([]*wire.Object, error) {
 	terms, _ := termsOf(o) // List has checked that o is supported
-	found, err := t.informer.Select(terms, dropin.NewSelector(o.LabelSelector), max(int(o.Limit), 0))
+	found, err := t.informer.Select(terms, dropin.NewSelector(labelSelectorOf(o)), max(int(o.Limit), 0))
 	if err != nil {
 		return nil, err
 	}

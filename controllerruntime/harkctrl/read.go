@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/selection"
@@ -216,6 +217,15 @@ func (c *harkCache) tryList(
 	return items, !slices.Contains(items, nil)
 }
 
+// labelSelectorOf returns the selector of a list, or nil. It looks through the option
+// MatchingLabelsSelector, which would get no index as a selector of an unknown type.
+func labelSelectorOf(o *client.ListOptions) labels.Selector {
+	if option, isOption := o.LabelSelector.(client.MatchingLabelsSelector); isOption {
+		return option.Selector
+	}
+	return o.LabelSelector
+}
+
 // selectInto sets each element of byInformer to the matching objects of the
 // informer at the same position. It stops at o.Limit, and returns the total
 // number of objects.
@@ -225,7 +235,7 @@ func selectInto(
 	terms []informer.Term,
 	o *client.ListOptions,
 ) (total int, err error) {
-	selector := dropin.NewSelector(o.LabelSelector)
+	selector := dropin.NewSelector(labelSelectorOf(o))
 	for at, i := range informers {
 		// Without a limit, left is 0, which is dropin.NoLimit.
 		left := max(int(o.Limit)-total, 0)

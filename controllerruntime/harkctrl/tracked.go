@@ -251,8 +251,8 @@ func (w *Wrapper) startTracking(c *harkCache, i *dropin.SharedIndexInformer) *tr
 // queryOf translates the options of a list for the tracker.
 func (t *trackedInformer) queryOf(o *client.ListOptions) *reads.Query {
 	q := &reads.Query{Namespace: o.Namespace}
-	if o.LabelSelector != nil {
-		q.Selectors = []labels.Selector{o.LabelSelector}
+	if selector := labelSelectorOf(o); selector != nil {
+		q.Selectors = []labels.Selector{selector}
 	}
 	if o.FieldSelector != nil {
 		for _, r := range o.FieldSelector.Requirements() {

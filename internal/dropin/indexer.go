@@ -274,6 +274,11 @@ func List(from cache.Indexer, namespace string, selector labels.Selector) (value
 		return values, err
 	}
 
+	// Unlike controller-runtime, client-go trusts this method of any selector.
+	if selector.Empty() {
+		selector = nil
+	}
+
 	var terms []informer.Term
 	if namespace != "" && indexesNamespaces(x.GetIndexers()[cache.NamespaceIndex]) {
 		terms = []informer.Term{{Index: cache.NamespaceIndex, Values: []string{namespace}}}

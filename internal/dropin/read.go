@@ -56,7 +56,7 @@ type Selector struct {
 
 // NewSelector prepares a selector, which may be nil, for one list.
 func NewSelector(selector labels.Selector) *Selector {
-	if selector == nil || selector.Empty() {
+	if selector == nil || (selectors.IsStandard(selector) && selector.Empty()) {
 		return nil
 	}
 	return &Selector{selector: selector, query: selectors.Query{Selectors: []labels.Selector{selector}}}
@@ -96,7 +96,7 @@ func (i *SharedIndexInformer) Select(
 		if limit > 0 && len(found) == limit {
 			break
 		}
-		if s.selector.Matches(object.Labels()) {
+		if selectors.Matches(s.selector, object.Labels()) {
 			found = append(found, object)
 		}
 	}

@@ -77,6 +77,7 @@ func planFetches(i *Source, wanted []*wire.Object, q *Query) (plans []plan) {
 // planFetchesIn returns a single list of q.Namespace, which may be "" for all
 // namespaces, if that is worthwhile. Otherwise it plans a request for each object.
 func planFetchesIn(i *Source, wanted []*wire.Object, q *Query) []plan {
+	q = q.widened()
 	if len(wanted) <= fewObjects || countListed(i, q) > maxListedPerWanted*len(wanted) {
 		return planOneByOne(i, wanted)
 	}

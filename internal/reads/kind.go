@@ -98,6 +98,7 @@ func (k *Kind) RecordList(run Run, q *Query) Record {
 	if k == nil || run.reader == nil {
 		return Record{}
 	}
+	q = q.widened()
 	id := q.id(k.id)
 	return k.tracker.record(run, id, func() *read { return k.addList(id, q.clone()) })
 }

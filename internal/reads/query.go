@@ -13,6 +13,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
+	"github.com/gocampus/hark/internal/informer/store/selectors"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -55,7 +56,7 @@ func (q *Query) MatchesMetadata(o *wire.Object) bool {
 		return false
 	}
 	for _, selector := range q.Selectors {
-		if !selector.Matches(o.Labels()) {
+		if !selectors.Matches(selector, o.Labels()) {
 			return false
 		}
 	}
@@ -85,6 +86,19 @@ func (q *Query) Candidates(i *factory.Shared) iter.Seq[*wire.Object] {
 		terms = append(terms, informer.Term{Index: f.Index.ID, Values: []string{f.Value}})
 	}
 	return i.Candidates(q.Namespace, q.Owner, terms, q.Selectors...)
+}
+
+// widened returns the query without the selectors of the program's own types, which can be
+// neither compared nor sent to a server. The result matches at least the same objects.
+func (q *Query) widened() *Query {
+	isOwn := func(s labels.Selector) bool { return !selectors.IsStandard(s) }
+	if !slices.ContainsFunc(q.Selectors, isOwn) {
+		return q
+	}
+
+	wider := *q
+	wider.Selectors = slices.DeleteFunc(slices.Clone(q.Selectors), isOwn)
+	return &wider
 }
 
 // clone returns a copy that the caller of List can no longer change. Its selectors

@@ -176,6 +176,38 @@ func TestReads_followsObjectsThatEnterAndLeaveAList(t *testing.T) {
 	}
 }
 
+// withTier matches the Secrets of one tier, whatever its embedded selector says.
+type withTier struct {
+	labels.Selector
+	tier string
+}
+
+func (s withTier) Matches(l labels.Labels) bool { return l.(labels.Set)["tier"] == s.tier }
+
+func TestReads_followsASelectorOfTheProgramsOwnType(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := rig.New(t)
+		create := func(name, tier string) error {
+			return w.Create(t.Context(), &corev1.Secret{Namespace: "default", Name: name, Labels: labels.Set{"tier": tier}})
+		}
+		for n := range 70 { // enough for an index of labels
+			rig.Must(t, create(fmt.Sprint("s", n), "web"))
+		}
+
+		var found atomic.Int64
+		selector := withTier{Selector: labels.Set{"tier": "web"}.AsSelector(), tier: "db"}
+		r := startReading(t, w, hark.Options[corev1.ConfigMap]{},
+			func(ctx context.Context, c *hark.Cache, _ *corev1.ConfigMap) error {
+				secrets, err := hark.List[corev1.Secret](ctx, c, hark.MatchingLabelsSelector(selector))
+				found.Store(int64(len(secrets)))
+				return err
+			})
+
+		r.after(create("db", "db"), "a")
+		rig.WantEqual(t, found.Load(), 1)
+	})
+}
+
 func TestReads_losesNoChangeDuringTheReconcile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -15,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/controllerruntime/harkctrl"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 )
 
 // A List by two fields reads the map of indexers without a lock, so a write to
@@ -30,6 +32,39 @@ func TestList_byLabelsLeavesTheMapOfIndexersAlone(t *testing.T) {
 
 		w.list(client.MatchingLabels{"size": "1"})
 		w.see(slices.Sorted(maps.Keys(indexers)))
+	})
+}
+
+// sizeTwo matches other pods than its embedded selector.
+type sizeTwo struct{ labels.Selector }
+
+func (sizeTwo) Matches(l labels.Labels) bool {
+	set, _ := l.(labels.Set)
+	return set["size"] == "2"
+}
+
+func TestList_appliesASelectorOfTheProgramsOwnType(t *testing.T) {
+	compareWithStock(t, modes[0], cache.Options{}, func(w *world) {
+		for n := range 70 {
+			w.send("ADDED", w.put(fmt.Sprint("p", n)))
+		}
+		w.settle()
+
+		for _, embedded := range []labels.Selector{labels.Set{"size": "1"}.AsSelector(), labels.Everything()} {
+			w.list(&client.ListOptions{LabelSelector: sizeTwo{embedded}})
+			w.list(client.MatchingLabelsSelector{Selector: sizeTwo{embedded}})
+		}
+	})
+}
+
+// A scan would make a map of the labels of each pod.
+func TestList_usesAnIndexForMatchingLabelsSelector(t *testing.T) {
+	list := listPods(client.MatchingLabelsSelector{Selector: labels.Set{"name": "object-1"}.AsSelector()})
+	servePods(1).run(t, harkctrl.NewCache, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		list(ctx, c) // this builds the index
+		if got := heaptest.Allocated(func() { list(ctx, c) }); got > 100_000 {
+			t.Errorf("a list of one in 1,000 pods allocates %d bytes", got)
+		}
 	})
 }
 

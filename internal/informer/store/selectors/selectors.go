@@ -81,8 +81,9 @@ type Query struct {
 }
 
 // indexTerms returns the conditions that an index can answer: the owner, and the
-// label requirements with =, == or in. It leaves out the other operators, and what
-// comes after maxTerms. For those the caller must look at each object.
+// label requirements with =, == or in. It leaves out the other operators, selectors
+// that are not standard, and what comes after maxTerms. For those the caller must look
+// at each object.
 func (q *Query) indexTerms() []term {
 	if q.hasTerms {
 		return q.terms
@@ -94,6 +95,10 @@ func (q *Query) indexTerms() []term {
 		q.terms = append(q.terms, term{Term: byOwner})
 	}
 	for _, selector := range q.Selectors {
+		if !IsStandard(selector) {
+			continue
+		}
+
 		// A selector that matches nothing has no requirements. It needs no term,
 		// because the caller applies the selector anyway.
 		requirements, _ := selector.Requirements()

@@ -1,0 +1,50 @@
+package dropin_test
+
+import (
+	"fmt"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/rig"
+)
+
+// startWithManyObjects starts an informer with enough objects for an index of labels. A
+// quarter of them has each of the values 0 to 3.
+func startWithManyObjects(w *contract.World) {
+	for n := range 100 {
+		rig.Must(w, w.Server.Put(contract.Object(fmt.Sprint("o", n, "=", n%4))))
+	}
+	w.Start()
+}
+
+func withValue(v string) labels.Selector { return labels.SelectorFromSet(labels.Set{"v": v}) }
+
+// orTwo also matches the value 2, which the methods of its embedded selector do not reveal.
+type orTwo struct{ labels.Selector }
+
+func (s orTwo) Matches(l labels.Labels) bool {
+	set, _ := l.(labels.Set)
+	return set["v"] == "2" || s.Selector.Matches(l)
+}
+
+func TestLister_appliesASelectorOfTheProgramsOwnType(t *testing.T) {
+	contract.OnBoth(t, contract.Plain[:1], func(w *contract.World) {
+		startWithManyObjects(w)
+		for _, c := range []struct {
+			selector labels.Selector
+			want     string
+		}{
+			{withValue("1"), "25 25"},
+			{orTwo{withValue("1")}, "50 50"},
+			{&orTwo{withValue("1")}, "50 50"},
+			{orTwo{labels.Nothing()}, "25 25"},
+			{orTwo{labels.Everything()}, "100 100"},
+		} {
+			contract.Expect(w, c.want, len(must.Get(w.Lister.List(c.selector))),
+				len(must.Get(w.Lister.ConfigMaps("default").List(c.selector))))
+		}
+	})
+}
