@@ -29,7 +29,7 @@ func (x indexer) Resync() error { return nil }
 
 // Add stores obj, replacing any object with the same key.
 func (x indexer) Add(obj any) error {
-	object, err := wrap(obj)
+	object, err := x.wrap(obj)
 	if err != nil {
 		return err
 	}
@@ -42,11 +42,12 @@ func (x indexer) Add(obj any) error {
 
 // wrap returns a stored object that holds obj itself instead of its bytes,
 // because the caller expects to read the same pointer back.
-func wrap(obj any) (*wire.Object, error) {
+func (x indexer) wrap(obj any) (*wire.Object, error) {
 	metadata, err := meta.Accessor(obj)
 	if err != nil {
 		return nil, cache.KeyError{Obj: obj, Err: err}
 	}
+	x.informer.hasUsersValues.Store(true)
 	return flat.Wrap(flat.HeaderOf(metadata), obj), nil
 }
 
@@ -73,7 +74,7 @@ func (x indexer) Delete(obj any) error {
 func (x indexer) Replace(objs []any, version string) error {
 	byKey := map[watch.Key]*wire.Object{}
 	for _, obj := range objs {
-		object, err := wrap(obj)
+		object, err := x.wrap(obj)
 		if err != nil {
 			return err
 		}

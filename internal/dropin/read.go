@@ -6,6 +6,7 @@ import (
 	goruntime "runtime"
 	"slices"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
@@ -86,7 +87,9 @@ func (i *SharedIndexInformer) Select(
 	// Narrow appends terms for the label indexes. Clip keeps it from writing to
 	// the caller's slice.
 	const anyNamespace = ""
-	terms = i.labelIndexes.Narrow(i.core, anyNamespace, slices.Clip(terms), &s.query)
+	if !i.hasUsersValues.Load() {
+		terms = i.labelIndexes.Narrow(i.core, anyNamespace, slices.Clip(terms), &s.query)
+	}
 
 	// The label indexes only narrow the search. Each candidate must still be
 	// checked, so the limit cannot be left to the store.
@@ -96,11 +99,20 @@ func (i *SharedIndexInformer) Select(
 		if limit > 0 && len(found) == limit {
 			break
 		}
-		if selectors.Matches(s.selector, object.Labels()) {
+		if s.matches(object) {
 			found = append(found, object)
 		}
 	}
 	return found, nil
+}
+
+// matches tests the labels of an object. As in client-go, those of a value that is stored
+// decoded are the ones that it has now.
+func (s *Selector) matches(object *wire.Object) bool {
+	if value, isDecoded := flat.Unwrap(object).(metav1.Object); isDecoded {
+		return s.selector.Matches(labels.Set(value.GetLabels()))
+	}
+	return selectors.Matches(s.selector, object.Labels())
 }
 
 // selectInAnyOrder is the store's Select, with an order that varies between calls,

@@ -48,3 +48,17 @@ func TestLister_appliesASelectorOfTheProgramsOwnType(t *testing.T) {
 		}
 	})
 }
+
+// Unit tests fill an indexer by hand, and then change the object that they still hold.
+func TestLister_findsAnAddedObjectByItsPresentLabels(t *testing.T) {
+	contract.OnBoth(t, contract.Plain[:1], func(w *contract.World) {
+		startWithManyObjects(w)
+		added := contract.Object("added=old")
+		rig.Must(w, w.Store.Add(added))
+		contract.Expect(w, "[added=old]", contract.ShowAll(w.Lister.List(withValue("old"))))
+
+		added.Labels["v"] = "new"
+		contract.Expect(w, "[] [added=new]",
+			contract.ShowAll(w.Lister.List(withValue("old"))), contract.ShowAll(w.Lister.List(withValue("new"))))
+	})
+}
