@@ -31,8 +31,7 @@ import (
 //  3. compactor shrinks these bytes.
 //
 // Encoding requires the lock SharedIndexInformer.transforming. Readers do not
-// take that lock: they use only plan and codec, to decode. prepare needs no lock
-// either, because Compactor.Prepare is safe for concurrent use.
+// take that lock: they use only plan and codec, to decode.
 type encoder struct {
 	valueType reflect.Type   // the example's type; values of other types stay decoded
 	plan      *protobuf.Plan // nil unless the store may keep protobuf
@@ -142,7 +141,7 @@ func (i *SharedIndexInformer) toStored(received receivedObject) (object *wire.Ob
 func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire.Object, error) {
 	value := received.value
 	if value == nil && received.encoded != nil { // see source.checkOnly
-		return i.compact(received.encoded, nil, received.isText(received.encoded), received.prepared), nil
+		return i.compact(received.encoded, nil, received.isText(received.encoded)), nil
 	}
 
 	sent, err := meta.Accessor(value)
@@ -170,7 +169,7 @@ func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire
 	// it.
 	i.mutations.AddObject(value)
 	if encoded := i.wireFormOf(value, received); encoded != nil {
-		return i.compact(encoded, value, received.isText(encoded), received.prepared), nil
+		return i.compact(encoded, value, received.isText(encoded)), nil
 	}
 
 	header := flat.HeaderOf(result)
@@ -218,15 +217,13 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 		i.logDecoded("its DeepCopyObject makes no exact copy")
 		return flat.Wrap(header, value)
 	}
-	return i.compact(encoded, value, isText, nil)
+	return i.compact(encoded, value, isText)
 }
 
 // compact returns the object that the store keeps for encoded, the bytes of value.
 // value is nil if they have not been decoded. isText says that they consist mostly of
-// text. prepared may be nil. The caller holds i.transforming.
-func (i *SharedIndexInformer) compact(
-	encoded *wire.Object, value any, isText bool, prepared *wire.Prepared,
-) *wire.Object {
+// text. The caller holds i.transforming.
+func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bool) *wire.Object {
 	e := &i.encoder
 
 	// An unchanged object, as in a relist, needs no second copy.
@@ -236,7 +233,7 @@ func (i *SharedIndexInformer) compact(
 	}
 
 	i.mark(encoded, value, isText)
-	object := e.compactor.CompactPrepared(encoded, stored, prepared)
+	object := e.compactor.Compact(encoded, stored)
 	if value == nil {
 		return object
 	}
@@ -271,25 +268,6 @@ func (i *SharedIndexInformer) mark(encoded *wire.Object, value any, isText bool)
 	case isText:
 		encoded.MarkText()
 	}
-}
-
-// prepare begins to compact a text of the first list, on a goroutine of frameReader.
-func (i *SharedIndexInformer) prepare(received *receivedObject) {
-	encoded := received.encoded
-	isText := encoded != nil && received.err == nil && received.isText(encoded)
-	if !isText {
-		return
-	}
-
-	// The work is wasted unless these very bytes are compacted. A transform may change them,
-	// a shard selector drops most objects, and a later list mostly repeats what is stored.
-	mayBeWasted := i.transformEffect == mayChangeAnything || i.shard != nil || i.HasSynced()
-	if mayBeWasted {
-		return
-	}
-
-	i.mark(encoded, received.value, true)
-	received.prepared = i.encoder.compactor.Prepare(encoded)
 }
 
 // flatten returns the flat form of a value, or nil if it has none. isText

@@ -17,7 +17,7 @@ import (
 // batches of objects:
 //
 //	one goroutine         reads the body, which includes gzip, and fills the batches
-//	one for each batch    decodes its objects, and compresses long text
+//	one for each batch    decodes its objects
 //	the reflector         transforms, compacts and indexes them, in the server's order
 //
 // If the type has a decoder of the program's own, the first stage decodes too, so that no

@@ -92,7 +92,6 @@ func (l *encodedItems) decode(f *frame) {
 	if !isChecked {
 		f.received = l.source.decodeItem(f.Object, f.implied)
 	}
-	l.source.informer.prepare(&f.received)
 }
 
 func (l *encodedItems) next() (receivedObject, error) {
@@ -167,7 +166,6 @@ func (e *encodedEvents) decode(f *frame) {
 	if !isChecked {
 		f.received = e.source.decode(f.Object)
 	}
-	e.source.informer.prepare(&f.received)
 }
 
 // errDoubtfulKind says that the first object of a watch has another kind than the

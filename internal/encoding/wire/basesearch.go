@@ -23,9 +23,6 @@ type baseSearch struct {
 	// raw holds the object's bytes.
 	raw []byte
 
-	// prepared is the result of Compactor.Prepare for these bytes, or nil.
-	prepared *Prepared
-
 	// cost is the length of the best patch, plus the penalty that try may have
 	// added. It is valid only once try has accepted a patch.
 	cost int
@@ -110,14 +107,6 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 		s.accept(base)
 	}
 	return good
-}
-
-// sketch returns the sketch of the object.
-func (s *baseSearch) sketch() sketch {
-	if s.prepared != nil {
-		return s.prepared.sketch
-	}
-	return newSketch(s.object, s.raw)
 }
 
 // claimBase returns the base to try for a candidate, and records it in s.tried.
@@ -218,12 +207,9 @@ func (s *baseSearch) commit() {
 		base.usedByOthers = base.usedByOthers || base.Key() != o.Key()
 	}
 
-	switch {
-	case o.patched:
+	if o.patched {
 		o.setStorage(s.pack(o, s.best))
-	case s.prepared != nil:
-		o.setStorage(s.prepared.unpatched)
-	default:
+	} else {
 		o.setStorage(s.pack(o, s.raw))
 	}
 }

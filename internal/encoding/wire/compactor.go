@@ -2,7 +2,6 @@ package wire
 
 import (
 	"strings"
-	"sync/atomic"
 	"weak"
 )
 
@@ -26,7 +25,7 @@ import (
 // contributing/decisions/0009-compact-store.md for the reasons.
 //
 // A Compactor keeps no object in memory, and its objects stay valid without it.
-// Only Prepare is safe for concurrent use. The zero value is ready to use.
+// It is not safe for concurrent use. The zero value is ready to use.
 type Compactor struct {
 	// byLabels finds a sibling, which is an object with the same labels.
 	byLabels labelIndex
@@ -44,10 +43,6 @@ type Compactor struct {
 	// byLabels. compactMasked compares an object with it if there is no
 	// sibling.
 	lastMasked weak.Pointer[Object]
-
-	// unpatchedPayloads counts the payloads that were stored since the last one that became a
-	// patch. Prepare reads it from other goroutines.
-	unpatchedPayloads atomic.Int64
 }
 
 const (
@@ -84,11 +79,7 @@ func (o *Object) isMostlyPayload() bool {
 // A base stays in memory as long as a patch refers to it, even if the store has
 // deleted it. To bound that cost, the stored bytes of the result and of all its
 // bases are at most twice the size of o, and at most 1.5 times that size plus 1 KiB.
-func (c *Compactor) Compact(o, old *Object) *Object { return c.CompactPrepared(o, old, nil) }
-
-// CompactPrepared is like Compact, and has the same result. It saves time if prepared, which
-// may be nil, is the result of Prepare for o.
-func (c *Compactor) CompactPrepared(o, old *Object, prepared *Prepared) *Object {
+func (c *Compactor) Compact(o, old *Object) *Object {
 	if o.IsCompact() {
 		return o.Clone()
 	}
@@ -116,9 +107,6 @@ func (c *Compactor) CompactPrepared(o, old *Object, prepared *Prepared) *Object 
 	}
 
 	search := baseSearch{scratch: work, object: result, raw: unsafeBytes(o.data)}
-	if prepared != nil && prepared.object == o {
-		search.prepared = prepared
-	}
 	if o.masked {
 		c.compactMasked(&search, old, c.byLabels.get(labels))
 		return result
@@ -144,7 +132,6 @@ func (c *Compactor) CompactPrepared(o, old *Object, prepared *Prepared) *Object 
 		c.byLabels.add(result, labels)
 	}
 
-	c.notePayload(result)
 	return result
 }
 
@@ -163,7 +150,7 @@ func (c *Compactor) existingLabels(entries stringEntries, old *Object) *Labels {
 // compactBySketch continues a search with the most similar template and root, and commits
 // it. If neither is a good base, the object may become a template or a root itself.
 func (c *Compactor) compactBySketch(s *baseSearch) {
-	sketch := s.sketch()
+	sketch := newSketch(s.object, s.raw)
 	root, rootDistance := c.roots.useNearest(&sketch, s.object)
 	template, templateDistance := c.templates.useNearest(&sketch, s.object)
 
