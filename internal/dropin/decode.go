@@ -119,7 +119,10 @@ func (s *source) checkOnly(object *wire.Object) (received receivedObject, ok boo
 
 	received = receivedObject{key: object.Key(), version: object.ResourceVersion(), encoded: object}
 	object.WithBytes(func(raw []byte) { received.longText, ok = i.encoder.plan.Check(raw) })
-	return received, ok
+
+	// How such a ConfigMap is stored depends on its entries: see hasLongValues.
+	needsValue = object.Size() >= wire.LongPayload && !received.isText(object) && i.hasConfigMaps()
+	return received, ok && !needsValue
 }
 
 // skipsManagedFields reports whether managedFields may be cut out of the bytes before

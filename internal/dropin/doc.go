@@ -11,6 +11,7 @@
 //	prefetch.go   reads and decodes a list ahead, on other cores
 //	decode.go     decodes an object of the response, as client-go would
 //	encoder.go    calls the transform, and writes its result as compact bytes
+//	payload.go    marks Secrets and text, and keeps decoded what does not shrink
 //	transform.go  knows the transforms whose result needs no check
 //	stream.go     hands these to the reflector, or deals with the failure
 //	(informer)    stores them, and queues an event for each handler

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/gocampus/hark/internal/encoding/chunk"
@@ -28,7 +27,7 @@ import (
 //     to yield the result again. Otherwise codec writes the flat form (see package
 //     flat), which mirrors the Go value, because a transform may set fields that JSON
 //     and protobuf omit. JSON is never kept, because it is slow to decode.
-//  3. compactor shrinks these bytes.
+//  3. compactor shrinks these bytes. If it refuses them, the value stays decoded.
 //
 // Encoding requires the lock SharedIndexInformer.transforming. Readers do not
 // take that lock: they use only plan and codec, to decode.
@@ -103,12 +102,25 @@ func (e *encoder) isSameState(a, b *wire.Object) bool {
 		return false
 	}
 
-	// Equal values have equal flat forms, and a value that stays decoded must not be read.
-	areFlat := a.Encoding() == wire.Flat && b.Encoding() == wire.Flat
-	if areFlat || flat.Unwrap(a) != nil || flat.Unwrap(b) != nil {
-		return a.Equal(b)
+	switch {
+	case a.Equal(b):
+		return true
+	case flat.Unwrap(a) != nil || flat.Unwrap(b) != nil:
+		digest := e.digestOf(a)
+		return digest != 0 && digest == e.digestOf(b)
+	case a.Encoding() == wire.Flat && b.Encoding() == wire.Flat:
+		return false // equal values have equal flat forms
 	}
-	return a.Equal(b) || reflect.DeepEqual(e.valueOf(a, chunk.LargestStrings), e.valueOf(b, chunk.LargestStrings))
+	return reflect.DeepEqual(e.valueOf(a, chunk.LargestStrings), e.valueOf(b, chunk.LargestStrings))
+}
+
+// digestOf returns the digest of a stored object's value, or 0 if there is none. It does not
+// read a value that stays decoded.
+func (e *encoder) digestOf(object *wire.Object) uint64 {
+	if flat.Unwrap(object) != nil {
+		return flat.WrappedDigest(object)
+	}
+	return e.codec.Digest(e.valueOf(object, chunk.LargestStrings).(metav1.Object))
 }
 
 var (
@@ -233,7 +245,14 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 	}
 
 	i.mark(encoded, value, isText)
-	object := e.compactor.Compact(encoded, stored)
+	object := e.compactor.CompactOrRefuse(encoded, stored)
+	if object == nil {
+		if value == nil {
+			encoded.WithBytes(func(raw []byte) { value, _ = e.decodeWire(raw, new(chunk.Strings)) })
+			i.mutations.AddObject(value)
+		}
+		return i.keepDecoded(encoded, value.(metav1.Object))
+	}
 	if value == nil {
 		return object
 	}
@@ -254,20 +273,6 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 	}
 	goruntime.KeepAlive(value)
 	return object
-}
-
-// mark tells the compactor what the bytes of value mean. It marks Secrets, which must not
-// share bytes with objects of other namespaces, and objects that are worth compressing.
-func (i *SharedIndexInformer) mark(encoded *wire.Object, value any, isText bool) {
-	if i.hasSecrets() || namesSecretKind(value) {
-		encoded.MarkSecret()
-	}
-	switch {
-	case isText && i.Kind().GVK.GroupKind() == configMapKind:
-		encoded.MarkConfigMap()
-	case isText:
-		encoded.MarkText()
-	}
 }
 
 // flatten returns the flat form of a value, or nil if it has none. isText
@@ -299,25 +304,4 @@ func (i *SharedIndexInformer) logDecoded(reason string) {
 		i.logger().Info("An object stays decoded as in client-go, so it saves no memory; "+
 			"further ones are not logged", "reason", reason)
 	}
-}
-
-var (
-	secretKind    = schema.GroupKind{Kind: "Secret"}
-	configMapKind = schema.GroupKind{Kind: "ConfigMap"}
-)
-
-// hasSecrets reports whether the informer is known to be for Secrets. If the
-// example is unstructured or metadata and names no kind, that becomes known
-// only when the first request reveals the resource.
-func (i *SharedIndexInformer) hasSecrets() bool {
-	kind := i.Kind()
-	return kind.GVK.GroupKind() == secretKind ||
-		kind.GVR.GroupResource() == schema.GroupResource{Resource: "secrets"}
-}
-
-// namesSecretKind reports whether a value is unstructured and has the kind
-// Secret.
-func namesSecretKind(value any) bool {
-	object, ok := value.(runtime.Unstructured)
-	return ok && object.GetObjectKind().GroupVersionKind().GroupKind() == secretKind
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark/internal/encoding/flat"
+	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/delta"
 	"github.com/gocampus/hark/internal/support/chans"
@@ -91,7 +92,7 @@ func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.E
 	switch {
 	case e.Type == watch.EventAdded:
 		h.OnAdd(object, e.Cause == watch.CauseInitial)
-	case e.Old == e.New && e.Cause == watch.CauseRelist && flat.Unwrap(e.Old) == nil:
+	case e.Old == e.New && e.Cause == watch.CauseRelist && !isTransformsOwn(e.Old):
 		// In client-go only a resync passes the same pointer twice, and some handlers
 		// recognize it by that. A shallow copy saves a second decoding.
 		old := reflect.New(reflect.TypeOf(object).Elem())
@@ -104,6 +105,12 @@ func (i *SharedIndexInformer) deliver(h cache.ResourceEventHandler, e informer.E
 	default:
 		h.OnDelete(object)
 	}
+}
+
+// isTransformsOwn reports whether an object stays decoded because it has no flat form. A relist
+// finds such an object unchanged only if the transform has returned the same pointer again.
+func isTransformsOwn(object *wire.Object) bool {
+	return flat.Unwrap(object) != nil && flat.WrappedDigest(object) == 0
 }
 
 // crash is the OnPanic of the underlying informer, which recovers the panics of

@@ -89,7 +89,7 @@ func TestLister_sharesTheTextOfListedObjectsWithTheStore(t *testing.T) {
 			object := contract.Object(name + "=1")
 			object.Data = map[string]string{}
 			for range 200 {
-				object.Data["text"] += rand.Text()
+				object.Data["text"] += "a-setting-with-a-rather-long-name: " + rand.Text()
 			}
 			w.PutObject(object)
 		}

@@ -23,9 +23,9 @@ import (
 // are separate so that the indexer and harkctrl's cache decode only the objects
 // that they return.
 //
-// An object that cannot be encoded, or that the user has added to the indexer,
-// is stored as a Go value instead of bytes. flat.Unwrap returns such a value,
-// and nil for all other objects.
+// An object that cannot be encoded, that does not shrink, or that the user has added
+// to the indexer, is stored as a Go value instead of bytes. flat.Unwrap returns such
+// a value, and nil for all other objects.
 
 // NoLimit is the limit that makes Select return all matching objects.
 const NoLimit = 0

@@ -2,6 +2,7 @@ package dropin_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"io"
 	"maps"
 	"net/http"
@@ -20,6 +21,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/decoded"
+	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/flaky"
@@ -174,20 +176,57 @@ func TestInformer_transformsUnchangedProtobufInARelist(t *testing.T) {
 	})
 }
 
+// withNoise returns an object that is large and does not shrink.
+func withNoise(text string) *corev1.ConfigMap {
+	object := contract.Object(text)
+	object.BinaryData = map[string][]byte{"noise": make([]byte, 5000)}
+	must.Get(rand.Read(object.BinaryData["noise"]))
+	return object
+}
+
 func TestInformer_hasOnePointerForAVersionInTwoEncodings(t *testing.T) {
-	contract.RunInBubble(t, "Hark", func(t *testing.T) {
-		w := newProtobufWorld(t, contract.WithOwnWrites[0])
+	for name, object := range map[string]*corev1.ConfigMap{"compact": contract.Object("a=1"), "decoded": withNoise("a=1")} {
+		contract.RunInBubble(t, name, func(t *testing.T) {
+			w := newProtobufWorld(t, contract.WithOwnWrites[0])
+			w.Start()
+			w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
+
+			inJSON := kubernetes.NewForConfigOrDie(withContentType(w.Config, wire.ContentTypeJSON))
+			must.Get(inJSON.CoreV1().ConfigMaps("default").Create(w.Context(), object, metav1.CreateOptions{}))
+			written := must.Get(w.Lister.ConfigMaps("default").Get("a"))
+
+			rig.Settle(2 * time.Minute)
+			if watched := must.Get(w.Lister.ConfigMaps("default").Get("a")); watched != written {
+				t.Error("the event has replaced the pointer")
+			}
+			stored := harkInformer(w).Get(watch.Key{Namespace: "default", Name: "a"})
+			rig.WantEqual(t, flat.Unwrap(stored) != nil, name == "decoded")
+			rig.WantEqual(t, stored.Size() > len(object.BinaryData["noise"]), true)
+		})
+	}
+}
+
+func TestInformer_treatsAnObjectThatStaysDecodedLikeAnyOther(t *testing.T) {
+	contract.OnEachClient(t, contract.Backends, func(w *contract.World) {
+		w.PutObject(withNoise("a=1"))
+		events := w.Handle()
+		var samePointers contract.Record
+		w.Add(cache.ResourceEventHandlerFuncs{UpdateFunc: func(old, obj any) { samePointers.Add("%t", old == obj) }})
 		w.Start()
-		w.Server.Inject(harktest.Fault{Verb: "watch", EventDelay: time.Minute})
 
-		inJSON := kubernetes.NewForConfigOrDie(withContentType(w.Config, wire.ContentTypeJSON))
-		must.Get(inJSON.CoreV1().ConfigMaps("default").Create(w.Context(), contract.Object("a=1"), metav1.CreateOptions{}))
-		written := must.Get(w.Lister.ConfigMaps("default").Get("a"))
-
-		rig.Settle(2 * time.Minute)
-		if watched := must.Get(w.Lister.ConfigMaps("default").Get("a")); watched != written {
-			t.Errorf("the event has replaced the pointer:\n%#v\n%#v", written, watched)
+		// With a fake, this version has the same resourceVersion as the first.
+		w.PutObject(withNoise("a=2"))
+		contract.Expect(w, "[initial:a=1 a=1>a=2] [false] [a=2]", events.Take(), samePointers.Take(), w.Cached())
+		if w.Server == nil {
+			return
 		}
+
+		up := w.Server.GoDown()
+		rig.Must(w, w.Server.Put(contract.Object("b=1")))
+		w.Server.Compact()
+		rig.Must(w, up())
+		rig.Settle(2 * time.Minute)
+		contract.Expect(w, "[a=2>a=2 add:b=1] [false]", contract.Sorted(events.Take()), samePointers.Take())
 	})
 }
 

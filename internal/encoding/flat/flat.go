@@ -149,8 +149,11 @@ func newMessage(header *metav1.ObjectMeta, value []byte) []byte {
 
 // Wrap returns a wire.Object that holds a value itself instead of its flat
 // form. It lets a store keep a value that the Codec refuses.
-func Wrap(header metav1.ObjectMeta, value any) *wire.Object {
-	wrapped := wire.NewFlat(newMessage(&header, nil), value)
+func Wrap(header metav1.ObjectMeta, value any) *wire.Object { return wrap(header, value, nil) }
+
+// wrap puts digest, which may be nil, in the place of the flat form.
+func wrap(header metav1.ObjectMeta, value any, digest []byte) *wire.Object {
+	wrapped := wire.NewFlat(newMessage(&header, digest), value)
 
 	// Keep the object away from wire.Compactor. If other objects were stored as
 	// patches of this one, they would hold the value in memory after its

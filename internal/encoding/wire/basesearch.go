@@ -197,21 +197,24 @@ func (s *baseSearch) accept(base *Object) {
 	s.best, s.patch = s.patch, s.best
 }
 
-// commit ends the search. It stores the best patch in the object, or the whole
-// bytes if no patch was accepted.
-func (s *baseSearch) commit() {
+// squeezeBest returns the stored form of the best patch, or of the whole bytes if no patch
+// was accepted. The result is valid until the next use of the scratch.
+func (s *baseSearch) squeezeBest() storage {
+	if s.object.patched {
+		return s.squeeze(s.object, storage{data: unsafeString(s.best), patched: true})
+	}
+	return s.squeeze(s.object, storage{data: unsafeString(s.raw)})
+}
+
+// commit ends the search, and stores the result of squeezeBest in the object.
+func (s *baseSearch) commit(best storage) {
 	// Mark the bases that now serve an object with another key, so that
 	// measureChain no longer counts them in ownVersions.
 	o := s.object
 	for base := o.base; base != nil; base = base.base {
 		base.usedByOthers = base.usedByOthers || base.Key() != o.Key()
 	}
-
-	if o.patched {
-		o.setStorage(s.pack(o, s.best))
-	} else {
-		o.setStorage(s.pack(o, s.raw))
-	}
+	o.setStorage(best.clone())
 }
 
 // mayReferTo reports whether the object may share memory with base. If either

@@ -43,6 +43,8 @@ type Compactor struct {
 	// byLabels. compactMasked compares an object with it if there is no
 	// sibling.
 	lastMasked weak.Pointer[Object]
+
+	refusals refusals // see CompactOrRefuse
 }
 
 const (
@@ -54,9 +56,10 @@ const (
 	// is more than etcd accepts by default.
 	maxCompact = 4 << 20
 
-	// The sizes from which an object is mostly a payload: see isMostlyPayload.
-	longPayload = 2 << 10 // for a ConfigMap or a Secret
-	longText    = 8 << 10 // for other text
+	// LongPayload is the size from which a ConfigMap or a Secret is mostly a payload, and
+	// longText that for other text: see isMostlyPayload.
+	LongPayload = 2 << 10
+	longText    = 8 << 10
 
 	// Such an object is tried as a patch of another one only if the distance of their
 	// sketches is at most maxPayloadDistance. That is the case if they have about two
@@ -68,7 +71,7 @@ const (
 // fields of a pod, that is either nearly the same as another object's, or unrelated.
 func (o *Object) isMostlyPayload() bool {
 	isLongText := o.text && o.Size() >= longText
-	isLongData := (o.configMap || o.secret) && o.Size() >= longPayload
+	isLongData := (o.configMap || o.secret) && o.Size() >= LongPayload
 	return isLongText || isLongData
 }
 
@@ -79,7 +82,9 @@ func (o *Object) isMostlyPayload() bool {
 // A base stays in memory as long as a patch refers to it, even if the store has
 // deleted it. To bound that cost, the stored bytes of the result and of all its
 // bases are at most twice the size of o, and at most 1.5 times that size plus 1 KiB.
-func (c *Compactor) Compact(o, old *Object) *Object {
+func (c *Compactor) Compact(o, old *Object) *Object { return c.compact(o, old, false) }
+
+func (c *Compactor) compact(o, old *Object, mayRefuse bool) *Object {
 	if o.IsCompact() {
 		return o.Clone()
 	}
@@ -118,9 +123,9 @@ func (c *Compactor) Compact(o, old *Object) *Object {
 	// still, and equal labels say little about the content.
 	hasLikelyBase := search.try(old) || (!o.isMostlyPayload() && search.try(c.byLabels.get(labels)))
 	if hasLikelyBase {
-		search.commit()
-	} else {
-		c.compactBySketch(&search)
+		search.commit(search.squeezeBest())
+	} else if isStored := c.compactBySketch(&search, mayRefuse); !isStored {
+		return nil
 	}
 
 	// Make the result the sibling of later objects with these labels, if it is
@@ -148,8 +153,9 @@ func (c *Compactor) existingLabels(entries stringEntries, old *Object) *Labels {
 }
 
 // compactBySketch continues a search with the most similar template and root, and commits
-// it. If neither is a good base, the object may become a template or a root itself.
-func (c *Compactor) compactBySketch(s *baseSearch) {
+// it. If neither is a good base, the object may become a template or a root itself. With
+// mayRefuse, it may commit nothing instead: see CompactOrRefuse.
+func (c *Compactor) compactBySketch(s *baseSearch, mayRefuse bool) (isStored bool) {
 	sketch := newSketch(s.object, s.raw)
 	root, rootDistance := c.roots.useNearest(&sketch, s.object)
 	template, templateDistance := c.templates.useNearest(&sketch, s.object)
@@ -194,9 +200,18 @@ func (c *Compactor) compactBySketch(s *baseSearch) {
 		}
 	}
 
+	// A similar object that is stored already can be the base of copies, so they need no other.
+	best := s.squeezeBest()
+	if mayRefuse && best.size() > o.Size()*3/4 {
+		if hasSimilar := root != nil || template != nil; hasSimilar || c.refusals.refuse(o, sketch) {
+			return false
+		}
+	}
+
 	// The index records the stored size, which only the commit settles.
-	s.commit()
+	s.commit(best)
 	if index != nil {
 		index.add(sketch, o)
 	}
+	return true
 }

@@ -33,7 +33,7 @@ type storage struct {
 }
 
 // isWhole reports whether blocks and data hold the object's bytes as they are.
-func (s *storage) isWhole() bool { return !s.patched && !s.compressed }
+func (s storage) isWhole() bool { return !s.patched && !s.compressed }
 
 // storage returns the present stored form. That of a text object can change at any time
 // (see text.go), so a read must ask only once.
@@ -45,8 +45,14 @@ func (o *Object) storage() storage {
 }
 
 // Size returns the length of the object's bytes, as AppendBytes returns them. A
-// compacted object usually takes less memory: see StoredSize.
+// compacted object usually takes less memory: see StoredSize. For an exception,
+// see StandInFor.
 func (o *Object) Size() int { return int(o.size) }
+
+// StandInFor gives an object the Size of another one, whose value it holds instead of its
+// bytes. Limits in bytes would otherwise not count that value. Call it after MarkCompact,
+// before the object is shared.
+func (o *Object) StandInFor(other *Object) { o.size = other.size }
 
 // StoredSize returns the length of the object's bytes or patch in memory. It
 // does not count the bases.
@@ -55,7 +61,7 @@ func (o *Object) StoredSize() int {
 	return stored.size()
 }
 
-func (s *storage) size() int { return len(s.blocks)*blockSize + len(s.data) }
+func (s storage) size() int { return len(s.blocks)*blockSize + len(s.data) }
 
 // AppendBytes appends a copy of the object's bytes to dst.
 func (o *Object) AppendBytes(dst []byte) []byte {
@@ -169,17 +175,22 @@ func (o *Object) appendLabelsAndIdentity(window []byte) []byte {
 	return append(window, o.identity...)
 }
 
-// pack returns the stored form for the bytes of an object, or for its patch if it has one.
-// The result is a copy. pack overwrites s.patch.
-func (s *scratch) pack(o *Object, data []byte) storage {
-	stored := storage{patched: o.patched}
+// squeeze compresses plain, the bytes or the patch of an object, if that is worthwhile. The
+// result has no blocks, and may point into s.patch.
+func (s *scratch) squeeze(o *Object, plain storage) storage {
 	if o.text {
-		s.patch, stored.compressed = compress(s.patch, data)
+		s.patch, plain.compressed = compress(s.patch, unsafeBytes(plain.data))
 	}
-	if stored.compressed {
-		data = s.patch
+	if plain.compressed {
+		plain.data = unsafeString(s.patch)
 	}
+	return plain
+}
 
+// clone returns a result of squeeze with memory of its own.
+func (s storage) clone() storage {
+	stored := s
+	data := unsafeBytes(s.data)
 	if len(data) > blockSize {
 		stored.blocks = make([]*[blockSize]byte, len(data)/blockSize)
 		for i := range stored.blocks {
@@ -204,7 +215,7 @@ func (o *Object) setStorage(stored storage) {
 }
 
 // appendData appends the object's bytes or patch, uncompressed.
-func (s *storage) appendData(dst []byte) []byte {
+func (s storage) appendData(dst []byte) []byte {
 	if !s.compressed {
 		return s.appendStored(dst)
 	}
@@ -216,7 +227,7 @@ func (s *storage) appendData(dst []byte) []byte {
 }
 
 // appendStored appends the blocks and the data.
-func (s *storage) appendStored(dst []byte) []byte {
+func (s storage) appendStored(dst []byte) []byte {
 	dst = slices.Grow(dst, s.size())
 	for _, block := range s.blocks {
 		dst = append(dst, block[:]...)

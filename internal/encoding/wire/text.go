@@ -119,5 +119,5 @@ func (o *Object) UnpinSharedBytes() {
 		work.best, work.patch = work.patch, work.best
 		data = work.best
 	}
-	o.long.stored.Store(new(work.pack(o, data)))
+	o.long.stored.Store(new(work.squeeze(o, storage{data: unsafeString(data), patched: o.patched}).clone()))
 }

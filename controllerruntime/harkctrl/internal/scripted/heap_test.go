@@ -262,7 +262,7 @@ func TestHeap_isNearStockForManySmallKinds(t *testing.T) {
 	})
 }
 
-func TestHeap_isNoMoreThanStockForRandomSecrets(t *testing.T) {
+func TestHeap_isNearStockForRandomSecrets(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{})
 	list := &corev1.SecretList{}
 	for n := range 1000 {
@@ -274,7 +274,7 @@ func TestHeap_isNoMoreThanStockForRandomSecrets(t *testing.T) {
 		})
 	}
 
-	serveProtobuf("Secret", list).expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+	serveProtobuf("Secret", list).expectHeap(t, 1.1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
 		utilruntime.Must(c.List(ctx, &corev1.SecretList{}, client.MatchingLabels{"name": "object-1"}))
 	})
 }

@@ -1,0 +1,98 @@
+package scripted_test
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"math/rand/v2"
+	goruntime "runtime"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/internal/testing/heaptest"
+)
+
+// These tests are about ConfigMaps and Secrets, whose bytes are nearly as large as their
+// decoded values. A program that holds all of them must not need much more than before.
+
+const payloads = 300 // enough for two lists to make them hot
+
+// randomText returns characters that do not compress.
+func randomText(seed, size int) string {
+	return base64.StdEncoding.EncodeToString(randomBytes(seed, size*3/4))
+}
+
+// settings returns YAML, which compresses to about half.
+func settings(seed, size int) string {
+	random := rand.New(rand.NewPCG(uint64(seed), 1))
+	var text strings.Builder
+	for text.Len() < size {
+		fmt.Fprintf(&text, "%s: %d\n", []string{"port", "size", "weight", "limit"}[random.IntN(4)], random.IntN(10_000))
+	}
+	return text.String()
+}
+
+func serveConfigMaps(fill func(n int, m *corev1.ConfigMap)) *listServer {
+	list := &corev1.ConfigMapList{Items: make([]corev1.ConfigMap, payloads)}
+	for n := range list.Items {
+		list.Items[n].ObjectMeta = uniqueMeta(n, 3)
+		fill(n, &list.Items[n])
+	}
+	return serveProtobuf("ConfigMap", list)
+}
+
+// holding returns reads that list all objects without a copy, and hold the result until the
+// heap has been measured.
+func holding(empty client.ObjectList) func(context.Context, cache.Cache) {
+	return func(ctx context.Context, c cache.Cache) {
+		list := empty.DeepCopyObject().(client.ObjectList)
+		utilruntime.Must(c.List(ctx, list, client.UnsafeDisableDeepCopy))
+		holdUntilDone(ctx, list)
+	}
+}
+
+func holdUntilDone(ctx context.Context, value any) {
+	context.AfterFunc(ctx, func() { goruntime.KeepAlive(value) })
+}
+
+func TestHeap_isNearStockWhileObjectsThatDoNotShrinkAreHeld(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	for name, test := range map[string]struct {
+		server *listServer
+		list   client.ObjectList
+	}{
+		"Helm releases": {serveSecrets(payloads, func(n int, s *corev1.Secret) {
+			s.Namespace = "n"
+			s.Data = map[string][]byte{"release": []byte(randomText(n, 20_000))}
+		}), &corev1.SecretList{}},
+		"Secrets of 5 KB": {serveSecrets(payloads, func(n int, s *corev1.Secret) {
+			s.Data = map[string][]byte{"tls.crt": randomBytes(n, 3300), "tls.key": randomBytes(payloads+n, 1700)}
+		}), &corev1.SecretList{}},
+		"binaryData": {serveConfigMaps(func(n int, m *corev1.ConfigMap) {
+			m.BinaryData = map[string][]byte{"archive": randomBytes(n, 20_000)}
+		}), &corev1.ConfigMapList{}},
+		"40 random values": {serveConfigMaps(func(n int, m *corev1.ConfigMap) {
+			m.Data = map[string]string{}
+			for key := range 40 {
+				m.Data[fmt.Sprint("key-", key)] = randomText(40*n+key, 120)
+			}
+		}), &corev1.ConfigMapList{}},
+	} {
+		t.Run(name, func(t *testing.T) { test.server.expectHeap(t, 1.15, cache.Options{}, holding(test.list)) })
+	}
+}
+
+func TestHeap_isSmallForCopiesOfABundleThatDoesNotCompress(t *testing.T) {
+	server := serveConfigMaps(func(n int, m *corev1.ConfigMap) {
+		m.Namespace = fmt.Sprint("namespace-", n)
+		m.Data = map[string]string{"ca.crt": randomText(0, 20_000)}
+	})
+	server.expectHeap(t, 0.15, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
+	})
+}
