@@ -95,7 +95,7 @@ func (h *heat) noteKeptRead(listLength int) {
 func (v *Values) PassOn(old, next *wire.Object) {
 	// The old version may stay in memory, because other objects are stored as
 	// patches of it. Its decoded value must not stay with it.
-	inherited, wasHot := v.stopKeeping(old)
+	inherited, wasHot, wasPinned := v.stopKeeping(old)
 	if !wasHot {
 		return
 	}
@@ -103,22 +103,30 @@ func (v *Values) PassOn(old, next *wire.Object) {
 	s := v.lockOrAddSlot(next)
 	s.keep(v.valueIn(s))
 	s.heat = inherited
+	isPinned := s.hasPinned
 	v.unlockAndRegister(s)
+
+	// A pinned text does not need its earlier version, so that is about to be freed, and is
+	// not worth compacting again.
+	if wasPinned && !isPinned {
+		old.UnpinSharedBytes()
+	}
 }
 
-// stopKeeping lets go of an object's value. It returns the object's heat, and
-// whether the value was kept.
-func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot bool) {
+// stopKeeping lets go of an object's value. It returns the object's heat, and whether the
+// value was kept. If its bytes were pinned, the caller takes over that pin.
+func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot, wasPinned bool) {
 	s := v.lockSlot(object)
 	if s == nil {
-		return heat{}, false
+		return heat{}, false, false
 	}
 	defer s.mu.Unlock()
 
-	h, wasHot = s.heat, s.kept != nil
-	s.letGo()
+	h, wasHot, wasPinned = s.heat, s.kept != nil, s.hasPinned
+	s.kept = nil
+	s.hasPinned = false
 	s.heat = heat{}
-	return h, wasHot
+	return h, wasHot, wasPinned
 }
 
 // unlockAndRegister unlocks a slot. If that keeps its value or has heat, it makes sure that

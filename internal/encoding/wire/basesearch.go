@@ -95,7 +95,7 @@ func (s *baseSearch) try(candidate *Object) (good bool) {
 
 	// A good patch holds little more than the times and IDs of the object.
 	good = cost <= 128+size/12
-	if !good && base.base != nil {
+	if !good && base.currentBase() != nil {
 		// The patch is mediocre, and its base is a patch itself. Penalize it in
 		// favor of a base that is not. With such a base, the object can become
 		// a template (see Compactor), whose bytes later objects need not
@@ -118,7 +118,7 @@ func (s *baseSearch) claimBase(candidate *Object) *Object {
 	// update.
 	base := candidate
 	if base != nil && !base.mayBeBase {
-		base = base.base
+		base = base.currentBase()
 	}
 	if base == nil || !s.object.mayReferTo(base) {
 		return nil
@@ -145,7 +145,7 @@ type chainSize struct {
 
 // measureChain returns the size of the chain that begins with base.
 func (s *baseSearch) measureChain(base *Object) (chain chainSize) {
-	for ; base != nil; base = base.base {
+	for ; base != nil; base = base.currentBase() {
 		chain.expanded += base.Size()
 		chain.retained += base.StoredSize() + base.labels.size()
 		if !base.usedByOthers && base.Key() == s.object.Key() {
@@ -201,7 +201,7 @@ func (s *baseSearch) accept(base *Object) {
 // was accepted. The result is valid until the next use of the scratch.
 func (s *baseSearch) squeezeBest() storage {
 	if s.object.patched {
-		return s.squeeze(s.object, storage{data: unsafeString(s.best), patched: true})
+		return s.squeeze(s.object, storage{data: unsafeString(s.best), base: s.object.base, patched: true})
 	}
 	return s.squeeze(s.object, storage{data: unsafeString(s.raw)})
 }
@@ -211,7 +211,7 @@ func (s *baseSearch) commit(best storage) {
 	// Mark the bases that now serve an object with another key, so that
 	// measureChain no longer counts them in ownVersions.
 	o := s.object
-	for base := o.base; base != nil; base = base.base {
+	for base := o.base; base != nil; base = base.currentBase() {
 		base.usedByOthers = base.usedByOthers || base.Key() != o.Key()
 	}
 	o.setStorage(best.clone())
@@ -230,7 +230,7 @@ func (o *Object) mayReferTo(base *Object) bool {
 
 // depth returns the number of the object's bases.
 func (o *Object) depth() (n int) {
-	for ; o.base != nil; o = o.base {
+	for base := o.currentBase(); base != nil; base = base.currentBase() {
 		n++
 	}
 	return n

@@ -44,7 +44,7 @@ func (c *Compactor) compactMasked(s *baseSearch, old, sibling *Object) {
 		s.encode(nil)
 		s.accept(nil)
 	}
-	o.setStorage(s.squeeze(o, storage{data: unsafeString(s.best), patched: o.patched}).clone())
+	o.setStorage(s.squeeze(o, storage{data: unsafeString(s.best), base: o.base, patched: o.patched}).clone())
 
 	// Later siblings find their base through the object that byLabels holds.
 	// The first object with these labels has no base, so the first sibling that

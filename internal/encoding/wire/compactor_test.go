@@ -97,7 +97,7 @@ func TestCompactor_keepsObjectsAsTheyWereStored(t *testing.T) {
 func keptBytes(objects []*Object) (kept, whole int) {
 	counted := map[*Object]bool{}
 	for _, o := range objects {
-		for whole += o.Size(); o != nil && !counted[o]; o = o.base {
+		for whole += o.Size(); o != nil && !counted[o]; o = o.currentBase() {
 			kept, counted[o] = kept+o.StoredSize(), true
 		}
 	}

@@ -87,8 +87,8 @@ func TestCompactor_patchesLongTextOnlyAgainstSimilarText(t *testing.T) {
 	if unrelated := compact("unrelated", settings(2, 5000)); unrelated.patched {
 		t.Error("unrelated text was stored as a patch")
 	}
-	if edited := compact("edited", "debug: true\n"+settings(1, 5000)); edited.base != first {
-		t.Errorf("an edited copy takes %d bytes, and has the base %v", edited.StoredSize(), edited.base)
+	if edited := compact("edited", "debug: true\n"+settings(1, 5000)); edited.currentBase() != first {
+		t.Errorf("an edited copy takes %d bytes, and has the base %v", edited.StoredSize(), edited.currentBase())
 	}
 }
 
@@ -121,9 +121,9 @@ func TestCompactor_patchesLongTextWellHoweverItWasEdited(t *testing.T) {
 		stored := compactor.keep(o)
 
 		expectSame(t, stored, o)
-		if stored.base != base || stored.StoredSize() > c.maxSize {
+		if stored.currentBase() != base || stored.StoredSize() > c.maxSize {
 			t.Errorf("%s takes %d bytes with the base %v; want at most %d",
-				name, stored.StoredSize(), stored.base, c.maxSize)
+				name, stored.StoredSize(), stored.currentBase(), c.maxSize)
 		}
 	}
 }

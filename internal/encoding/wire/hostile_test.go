@@ -38,7 +38,7 @@ func TestCompactor_keepsTheBasesOfASecretInItsNamespace(t *testing.T) {
 		}
 
 		for _, o := range stored {
-			for base := o.base; base != nil; base = base.base {
+			for base := o.currentBase(); base != nil; base = base.currentBase() {
 				if base.Key().Namespace != o.Key().Namespace {
 					t.Fatalf("%v has the base %v", o, base)
 				}

@@ -28,6 +28,9 @@ type storage struct {
 	blocks []*[blockSize]byte
 	data   string
 
+	// base is that of the patch, and may be nil. A pinned text remembers it for later.
+	base *Object
+
 	patched    bool // they are a patch
 	compressed bool // they are compressed
 }
@@ -41,8 +44,11 @@ func (o *Object) storage() storage {
 	if o.long != nil {
 		return *o.long.stored.Load()
 	}
-	return storage{data: o.data, patched: o.patched}
+	return storage{data: o.data, base: o.base, patched: o.patched}
 }
+
+// currentBase returns the base, or nil. A pinned text may give its base up at any time.
+func (o *Object) currentBase() *Object { return o.storage().base }
 
 // Size returns the length of the object's bytes, as AppendBytes returns them. A
 // compacted object usually takes less memory: see StoredSize. For an exception,
@@ -156,7 +162,7 @@ func (s *scratch) expand(o *Object) (begin int) {
 	}
 
 	if stored := o.storage(); stored.patched {
-		baseAt := s.expand(o.base)
+		baseAt := s.expand(stored.base)
 		s.patch = stored.appendData(s.patch[:0])
 		s.window = o.appendLabelsAndIdentity(s.window)
 		s.window = appendPatched(s.window, baseAt, s.patch, o.Size())
@@ -210,6 +216,9 @@ func (o *Object) setStorage(stored storage) {
 	}
 
 	o.data = ""
+	if o.mayShareText() {
+		o.base = nil // or it would stay in memory after a pin has given it up
+	}
 	o.long = new(longData)
 	o.long.stored.Store(new(stored))
 }

@@ -87,19 +87,37 @@ func (o *Object) PinSharedBytes() (isPinned bool) {
 	o.long.mu.Lock()
 	defer o.long.mu.Unlock()
 
-	// A short patch takes too little memory to be worth making again.
-	first := o.long.shared.Value()
-	if first == nil || o.StoredSize() < o.Size()/16 {
+	// Earlier versions may be in memory only for this one, so it gives them up. A short patch
+	// of another object takes too little memory to be worth making again.
+	base := o.currentBase()
+	worthSaving := o.Size() / 16
+	if o.earlierVersionsSize() >= worthSaving {
+		base = nil
+	} else if o.StoredSize() < worthSaving {
 		return false
 	}
 
+	first := o.long.shared.Value()
+	if first == nil {
+		return false
+	}
 	o.long.pins++
-	o.long.stored.Store(&storage{data: unsafe.String(first, o.Size())})
+	o.long.stored.Store(&storage{data: unsafe.String(first, o.Size()), base: base})
 	return true
 }
 
+// earlierVersionsSize returns the stored size of those bases that have the object's own key.
+func (o *Object) earlierVersionsSize() (size int) {
+	for base := o.currentBase(); base != nil; base = base.currentBase() {
+		if base.Key() == o.Key() {
+			size += base.StoredSize()
+		}
+	}
+	return size
+}
+
 // UnpinSharedBytes undoes a successful PinSharedBytes. The last call compacts the bytes
-// again, against the base that they had before.
+// again, against the base that they had before, unless that was given up.
 func (o *Object) UnpinSharedBytes() {
 	o.long.mu.Lock()
 	defer o.long.mu.Unlock()
@@ -112,12 +130,13 @@ func (o *Object) UnpinSharedBytes() {
 	work := scratchPool.Get().(*scratch)
 	defer work.release()
 
-	data := unsafeBytes(o.storage().data)
-	if o.patched {
-		search := baseSearch{scratch: work, object: o, raw: data}
-		search.encode(o.base)
+	plain := o.storage()
+	if plain.base != nil {
+		search := baseSearch{scratch: work, object: o, raw: unsafeBytes(plain.data)}
+		search.encode(plain.base)
 		work.best, work.patch = work.patch, work.best
-		data = work.best
+		plain.data = unsafeString(work.best)
+		plain.patched = true
 	}
-	o.long.stored.Store(new(work.squeeze(o, storage{data: unsafeString(data), patched: o.patched}).clone()))
+	o.long.stored.Store(new(work.squeeze(o, plain).clone()))
 }

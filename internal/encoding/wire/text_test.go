@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"weak"
 
 	"github.com/gocampus/hark/internal/testing/heaptest"
 )
@@ -93,6 +94,77 @@ func TestPinSharedBytes_isSafeBesideReads(t *testing.T) {
 	running.Wait()
 }
 
+// relabelled returns versions of one text that differ in a label, and their compact forms.
+func relabelled(t *testing.T, count int) (originals, stored []*Object) {
+	c := new(Compactor)
+	var previous *Object
+	for n := range count {
+		m := configMap("text")
+		m.Labels = map[string]string{"revision": fmt.Sprint(n)}
+		m.Data = map[string]string{"text": settings(0, 1000)}
+		o := objectOf(t, Protobuf, encoded(t, Protobuf, m))
+		o.MarkConfigMap()
+
+		previous = c.Compact(o, previous)
+		originals = append(originals, o)
+		stored = append(stored, previous)
+	}
+	return originals, stored
+}
+
+func TestPinSharedBytes_givesUpEarlierVersions(t *testing.T) {
+	for _, count := range []int{2, 3} {
+		originals, stored := relabelled(t, count)
+		first, last := weak.Make(stored[0]), stored[count-1]
+		if last.currentBase() == nil {
+			t.Fatal("the last version is no patch")
+		}
+		clear(stored)
+
+		shared := last.SharedBytes()
+		if !last.PinSharedBytes() {
+			t.Fatalf("the last of %d versions is not pinned", count)
+		}
+		runtime.KeepAlive(shared)
+		heaptest.CollectUntil(t, "the first version is freed", func() bool { return first.Value() == nil })
+
+		last.UnpinSharedBytes()
+		expectSame(t, last, originals[count-1])
+		if last.StoredSize() > last.Size()*3/4 {
+			t.Errorf("%d of %d bytes are stored", last.StoredSize(), last.Size())
+		}
+	}
+}
+
+// Each version is a patch of the one before, which gives up its own base while it is read.
+func TestPinSharedBytes_givesUpABaseBesideReads(t *testing.T) {
+	for range 20 {
+		originals, stored := relabelled(t, 3)
+		var running sync.WaitGroup
+		for n, o := range stored {
+			want := originals[n].AppendBytes(nil)
+			running.Go(func() {
+				shared := o.SharedBytes()
+				if o.PinSharedBytes() {
+					o.UnpinSharedBytes()
+				}
+				if !bytes.Equal(shared, want) {
+					t.Errorf("the shared bytes of version %d have changed", n)
+				}
+			})
+			running.Go(func() {
+				for range 10 {
+					if !bytes.Equal(o.AppendBytes(nil), want) {
+						t.Errorf("version %d has changed", n)
+					}
+					runtime.Gosched()
+				}
+			})
+		}
+		running.Wait()
+	}
+}
+
 func TestCompactor_patchesAConfigMapOnlyAgainstANearCopy(t *testing.T) {
 	// Each text has about 4 KB. A third of those in overlapping is the same.
 	const lines = 360
@@ -120,9 +192,9 @@ func TestCompactor_patchesAConfigMapOnlyAgainstANearCopy(t *testing.T) {
 			expectSame(t, stored[n], o)
 		}
 
-		if second := stored[1]; (second.base == stored[0]) != test.hasBase {
+		if second := stored[1]; (second.currentBase() == stored[0]) != test.hasBase {
 			t.Errorf("%s: %d of %d bytes are stored, with the base %v",
-				test.name, second.StoredSize(), second.Size(), second.base)
+				test.name, second.StoredSize(), second.Size(), second.currentBase())
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	goruntime "runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,12 +35,15 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
-// listServer answers each list with the same body, and sends no events. It has no streaming lists.
+// listServer answers each list with the same body, and sends only the events that a test
+// passes to update. It has no streaming lists.
 type listServer struct {
 	contentType string
 	body        []byte
 	kinds       []schema.GroupVersionKind
 	onListEnd   func() // is called when the client has read the last byte; may be nil
+
+	watch atomic.Pointer[io.PipeWriter] // the last one that was opened
 }
 
 func serveProtobuf(kind string, list client.ObjectList) *listServer {
@@ -70,6 +74,7 @@ func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		silence, end := io.Pipe()
 		context.AfterFunc(r.Context(), func() { end.Close() })
 		response.Body = silence
+		s.watch.Store(end)
 	default:
 		response.Body = io.NopCloser(io.MultiReader(
 			bytes.NewReader(s.body),
@@ -82,6 +87,13 @@ func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		))
 	}
 	return response, nil
+}
+
+// update sends a new version of a ConfigMap, and waits until the cache has it.
+func (s *listServer) update(m *corev1.ConfigMap) {
+	synctest.Wait()
+	must.Get(s.watch.Load().Write(mode{form: "typed", protobuf: true}.frame("MODIFIED", m)))
+	synctest.Wait()
 }
 
 // run starts a cache and calls read, which starts the informers.

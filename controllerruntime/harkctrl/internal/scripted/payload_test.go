@@ -96,3 +96,33 @@ func TestHeap_isSmallForCopiesOfABundleThatDoesNotCompress(t *testing.T) {
 		utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
 	})
 }
+
+func TestHeap_isNearStockForTextThatIsListedRelabelledAndListedAgain(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	server := serveConfigMaps(func(n int, m *corev1.ConfigMap) {
+		m.Data = map[string]string{"config.yaml": settings(n, 20_000)}
+	})
+
+	for name, options := range map[string][]client.ListOption{"shared": {client.UnsafeDisableDeepCopy}, "copied": nil} {
+		t.Run(name, func(t *testing.T) {
+			server.expectHeap(t, 1.2, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+				list := new(corev1.ConfigMapList)
+				listTwice := func() {
+					for range 2 {
+						utilruntime.Must(c.List(ctx, list, options...))
+					}
+				}
+
+				listTwice()
+				for n := range list.Items {
+					m := list.Items[n].DeepCopy()
+					m.Labels["checked"] = "true"
+					m.ResourceVersion = fmt.Sprint(2 + n)
+					server.update(m)
+				}
+				listTwice()
+				holdUntilDone(ctx, list)
+			})
+		})
+	}
+}
