@@ -71,17 +71,16 @@ func (e *encoder) decodeWire(raw []byte, strings *chunk.Strings) (metav1.Object,
 
 // valueOf returns the value of a stored object. That is a new one, unless the object
 // stays decoded. Protobuf was decoded or checked when it arrived, so there is no error.
-// limit says which strings of a text object the result shares with other values.
-func (e *encoder) valueOf(object *wire.Object, limit chunk.HeldFactor) any {
+func (e *encoder) valueOf(object *wire.Object) any {
 	if value := flat.Unwrap(object); value != nil {
 		return value
 	}
 	if object.Encoding() == wire.Flat {
-		return e.codec.DecodeSharing(object, limit)
+		return e.codec.Decode(object)
 	}
 
 	var decoded metav1.Object
-	object.WithBytesToDecode(limit, func(raw []byte, strings *chunk.Strings) {
+	object.WithBytesToDecode(func(raw []byte, strings *chunk.Strings) {
 		decoded, _ = e.decodeWire(raw, strings)
 	})
 
@@ -111,7 +110,7 @@ func (e *encoder) isSameState(a, b *wire.Object) bool {
 	case a.Encoding() == wire.Flat && b.Encoding() == wire.Flat:
 		return false // equal values have equal flat forms
 	}
-	return reflect.DeepEqual(e.valueOf(a, chunk.LargestStrings), e.valueOf(b, chunk.LargestStrings))
+	return reflect.DeepEqual(e.valueOf(a), e.valueOf(b))
 }
 
 // digestOf returns the digest of a stored object's value, or 0 if there is none. It does not
@@ -120,7 +119,7 @@ func (e *encoder) digestOf(object *wire.Object) uint64 {
 	if flat.Unwrap(object) != nil {
 		return flat.WrappedDigest(object)
 	}
-	return e.codec.Digest(e.valueOf(object, chunk.LargestStrings).(metav1.Object))
+	return e.codec.Digest(e.valueOf(object).(metav1.Object))
 }
 
 var (

@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/internal/encoding/chunk"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
@@ -161,7 +160,7 @@ func (i *SharedIndexInformer) Share(object *wire.Object) any {
 // decodeShared is the decoded.DecodeFunc of SharedIndexInformer.values. Readers
 // share the result, so it is registered with client-go's mutation detector.
 func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
-	value := i.encoder.valueOf(object, chunk.LargestStrings)
+	value := i.encoder.valueOf(object)
 	i.mutations.AddObject(value)
 	return value, nil
 }
@@ -169,22 +168,26 @@ func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
 // Copy is like Read, but the caller may modify the value, unless a transform has
 // made it something other than a runtime.Object.
 func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
-	// If a decoded value is at hand, copy that.
+	// If a decoded value is at hand, copy that. A ConfigMap is hardly more than its strings,
+	// which the copies of one value share. Without that value, eight workers that list could
+	// need eight times the memory.
 	shared := flat.Unwrap(object)
-	if shared == nil {
+	if object.IsConfigMap() {
+		shared = i.Read(object, listLength)
+	} else if shared == nil {
 		shared = i.values.Peek(object)
 	}
 	if copyable, ok := shared.(runtime.Object); ok {
 		return copyable.DeepCopyObject()
 	}
 
-	// Deep copies share their strings with the cache, so these copies share theirs too.
-	// i.texts keeps the bytes into which they point while the object is hot.
+	// Other text shares its largest strings between copies too. i.texts keeps the bytes into
+	// which they point while the object is hot.
 	if object.SharesText() {
 		text, _ := i.texts.Read(object, listLength, firstSharedByte) // it never fails
 		defer goruntime.KeepAlive(text)
 	}
-	return i.encoder.valueOf(object, chunk.MostStrings)
+	return i.encoder.valueOf(object)
 }
 
 // firstSharedByte is the decoded.DecodeFunc of SharedIndexInformer.texts.

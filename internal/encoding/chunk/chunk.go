@@ -17,19 +17,10 @@ const (
 	MaxShort = maxSize / 4
 )
 
-// HeldFactor limits what a program holds in memory by keeping a string that points into
-// the input: at most this many times the string's own size. Shorter strings are copied,
-// so that an annotation does not hold a whole large ConfigMap.
-type HeldFactor int
-
-const (
-	// LargestStrings suits any value, because a program may well keep one setting of each
-	// object that it sees.
-	LargestStrings HeldFactor = 4
-	// MostStrings is for the copies that stand in for deep copies. Those share all their
-	// strings, so eight workers could otherwise need eight times the memory of a list.
-	MostStrings HeldFactor = 256
-)
+// maxHeld limits what a program holds in memory by keeping a string that points into the
+// input: at most this many times the string's own size. Shorter strings are copied, because
+// a program may well keep one setting of each object that it sees.
+const maxHeld = 4
 
 // Strings makes the strings of one object. The zero value copies short strings into
 // chunks, and gives each long one an allocation of its own.
@@ -46,11 +37,11 @@ type Strings struct {
 // memory, and of which only some parts are kept.
 func Separate() Strings { return Strings{isSeparate: true} }
 
-// Sharing returns Strings that do not copy the long strings of input, which must
+// Sharing returns Strings that do not copy the largest strings of input, which must
 // therefore never change. Objects that are decoded from the same input thus share
 // their text, as deep copies do.
-func Sharing(input []byte, limit HeldFactor) Strings {
-	return Strings{sharedFrom: 1 + max(MaxShort, len(input)/int(limit))}
+func Sharing(input []byte) Strings {
+	return Strings{sharedFrom: 1 + max(MaxShort, len(input)/maxHeld)}
 }
 
 // Make returns a part of the input as a string.

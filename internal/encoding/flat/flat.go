@@ -184,14 +184,9 @@ func Value(object *wire.Object) any {
 
 // Decode returns a new object for a result of this Codec's Encode, which may
 // have been compacted. The object shares no memory with others, except for
-// interned strings and the chunk.LargestStrings of a text object.
-func (c *Codec) Decode(encoded *wire.Object) metav1.Object {
-	return c.DecodeSharing(encoded, chunk.LargestStrings)
-}
-
-// DecodeSharing is like Decode, with another limit for the strings of a text object.
-func (c *Codec) DecodeSharing(encoded *wire.Object, limit chunk.HeldFactor) (object metav1.Object) {
-	encoded.WithBytesToDecode(limit, func(raw []byte, strings *chunk.Strings) {
+// interned strings and the largest strings of a text object: see chunk.Sharing.
+func (c *Codec) Decode(encoded *wire.Object) (object metav1.Object) {
+	encoded.WithBytesToDecode(func(raw []byte, strings *chunk.Strings) {
 		object = c.decode(&reader{data: valueFieldOf(raw), strings: strings})
 	})
 	return object

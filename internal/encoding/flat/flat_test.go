@@ -22,7 +22,6 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/randfill"
 
-	"github.com/gocampus/hark/internal/encoding/chunk"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/support/podgen"
@@ -210,14 +209,14 @@ func TestDecode_leavesNoSpareCapacity(t *testing.T) {
 }
 
 // A shared string holds the whole object in memory.
-func TestDecodeSharing_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
-	object := hold([]string{strings.Repeat("a", 200), strings.Repeat("b", 1000), strings.Repeat("c", 500_000)})
+func TestDecode_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
+	object := hold([]string{strings.Repeat("a", 200), strings.Repeat("b", 100_000), strings.Repeat("c", 500_000)})
 	codec := flat.NewCodec(reflect.TypeOf(object))
 	encoded := codec.Encode(object)
 	encoded.MarkText()
 	stored := new(wire.Compactor).Compact(encoded, nil)
-	first := codec.DecodeSharing(stored, chunk.MostStrings).(*holder[[]string]).Value
-	second := codec.DecodeSharing(stored, chunk.MostStrings).(*holder[[]string]).Value
+	first := codec.Decode(stored).(*holder[[]string]).Value
+	second := codec.Decode(stored).(*holder[[]string]).Value
 
 	for at, want := range []bool{false, false, true} {
 		if isShared := unsafe.StringData(first[at]) == unsafe.StringData(second[at]); isShared != want {

@@ -23,7 +23,7 @@ type longData struct {
 	stored atomic.Pointer[storage]
 
 	// hasOnlyShortStrings is set once a decoding has shown that most of a text object is
-	// not among its chunk.LargestStrings. Sharing its bytes would then save nothing.
+	// in strings that chunk.Sharing copies. Sharing its bytes would then save nothing.
 	hasOnlyShortStrings atomic.Bool
 
 	mu sync.Mutex
@@ -35,13 +35,16 @@ type longData struct {
 	pins int
 }
 
-// SharesText reports whether SharedBytes may be called.
-func (o *Object) SharesText() bool { return o.long != nil && o.mayShareText() }
+// SharesText reports whether the object's decoded values point into its SharedBytes. That
+// can change from true to false with its first decoding.
+func (o *Object) SharesText() bool {
+	return o.long != nil && o.mayShareText() && !o.long.hasOnlyShortStrings.Load()
+}
 
 func (o *Object) mayShareText() bool { return o.text && !o.masked && o.Size() >= minSharedText }
 
-// SharedBytes returns the bytes of an object for which SharesText is true. The caller may
-// keep them, but must not change them. All callers get the same memory for as long as
+// SharedBytes returns the bytes of an object for which SharesText has been true. The caller
+// may keep them, but must not change them. All callers get the same memory for as long as
 // any of them holds a part of it.
 func (o *Object) SharedBytes() []byte {
 	if stored := o.storage(); stored.isWhole() && stored.blocks == nil {
@@ -60,18 +63,17 @@ func (o *Object) SharedBytes() []byte {
 }
 
 // WithBytesToDecode is like WithBytes for a decoder, which must make all strings of its
-// result with strings. Within limit, those of a text object point into its SharedBytes.
-func (o *Object) WithBytesToDecode(limit chunk.HeldFactor, decode func(raw []byte, strings *chunk.Strings)) {
-	isFutile := limit == chunk.LargestStrings && o.long != nil && o.long.hasOnlyShortStrings.Load()
-	if !o.SharesText() || isFutile {
+// result with strings. The largest ones of a text object point into its SharedBytes.
+func (o *Object) WithBytesToDecode(decode func(raw []byte, strings *chunk.Strings)) {
+	if !o.SharesText() {
 		o.WithBytes(func(raw []byte) { decode(raw, new(chunk.Strings)) })
 		return
 	}
 
 	shared := o.SharedBytes()
-	strings := chunk.Sharing(shared, limit)
+	strings := chunk.Sharing(shared)
 	decode(shared, &strings)
-	if limit == chunk.LargestStrings && strings.SharedText() <= o.Size()/2 {
+	if strings.SharedText() <= o.Size()/2 {
 		o.long.hasOnlyShortStrings.Store(true)
 	}
 }
@@ -81,7 +83,7 @@ func (o *Object) WithBytesToDecode(limit chunk.HeldFactor, decode func(raw []byt
 // such a result, or if decoded values hardly use it. Otherwise the caller must call
 // UnpinSharedBytes when it lets go.
 func (o *Object) PinSharedBytes() (isPinned bool) {
-	if !o.SharesText() || o.long.hasOnlyShortStrings.Load() {
+	if !o.SharesText() {
 		return false
 	}
 	o.long.mu.Lock()

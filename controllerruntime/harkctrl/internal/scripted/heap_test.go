@@ -91,6 +91,7 @@ func (s *listServer) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // update sends a new version of a ConfigMap, and waits until the cache has it.
 func (s *listServer) update(m *corev1.ConfigMap) {
+	m.SetGroupVersionKind(s.kinds[0])
 	synctest.Wait()
 	must.Get(s.watch.Load().Write(mode{form: "typed", protobuf: true}.frame("MODIFIED", m)))
 	synctest.Wait()

@@ -126,3 +126,65 @@ func TestHeap_isNearStockForTextThatIsListedRelabelledAndListedAgain(t *testing.
 		})
 	}
 }
+
+// withFiles gives a ConfigMap 64 values of 1 KB.
+func withFiles(n int, m *corev1.ConfigMap) {
+	m.Data = map[string]string{}
+	for file := range 64 {
+		m.Data[fmt.Sprint("file-", file)] = settings(64*n+file, 1000)
+	}
+}
+
+func TestHeap_holdsOnlyTheValueThatIsKeptFromACopy(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	const followed = 50
+	server := serveConfigMaps(func(n int, m *corev1.ConfigMap) {
+		if n < followed {
+			withFiles(n, m)
+		}
+	})
+
+	type reader func(context.Context, cache.Cache, string) *corev1.ConfigMap
+	for name, read := range map[string]reader{
+		"Get": func(ctx context.Context, c cache.Cache, name string) *corev1.ConfigMap {
+			m := new(corev1.ConfigMap)
+			utilruntime.Must(c.Get(ctx, client.ObjectKey{Namespace: "n", Name: name}, m))
+			return m
+		},
+		"List": func(ctx context.Context, c cache.Cache, name string) *corev1.ConfigMap {
+			var list corev1.ConfigMapList
+			utilruntime.Must(c.List(ctx, &list, client.MatchingLabels{"name": name}))
+			return &list.Items[0]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+				var revisions []string
+				for n := range 10 * followed {
+					m := read(ctx, c, fmt.Sprint("object-", n%followed))
+					revisions = append(revisions, m.Data["file-0"])
+
+					m.Data["file-0"] = settings(1e6+n, 1000)
+					m.ResourceVersion = fmt.Sprint(2 + n)
+					server.update(m)
+					if n%followed == followed-1 {
+						heaptest.Collect() // so that the next reads have to decode
+					}
+				}
+				holdUntilDone(ctx, revisions)
+			})
+		})
+	}
+}
+
+// The copies of the stock cache share all their strings.
+func TestHeap_holdsManyFilesOnceForEightLists(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	serveConfigMaps(withFiles).expectHeap(t, 1.5, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		var lists [8]corev1.ConfigMapList
+		for n := range lists {
+			utilruntime.Must(c.List(ctx, &lists[n]))
+		}
+		holdUntilDone(ctx, &lists)
+	})
+}
