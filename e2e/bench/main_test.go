@@ -71,7 +71,7 @@ func TestAll_measuresEveryRow(t *testing.T) {
 	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
 		return g.Name == "order" || g.Name == "dropin-kubernetes"
 	})
-	measure(t, groups, 160)
+	measure(t, groups, 167)
 }
 
 // These rows are measured in virtual time, so their ratios do not depend on the

@@ -19,7 +19,7 @@ import (
 )
 
 // Script is the whole history of a server: its first objects, and the steps in
-// which they change. Only generated pods and Apps can have steps.
+// which they change. Only objects that input.Change supports can have steps.
 type Script struct {
 	Set   input.Set
 	Steps []Step

@@ -169,6 +169,12 @@ func (w workload) objects(s Set) []client.Object {
 	case ConfigMaps:
 		data := map[string]string{settingsKey: w.settings(s.ExtraBytes)}
 		o = &corev1.ConfigMap{ObjectMeta: w.metadata(w.name, "Deployment"), Data: data}
+	case Leases:
+		o = w.lease()
+	case Events:
+		o = w.event()
+	case Nodes:
+		o = w.node()
 	default:
 		o = w.customResource()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -30,6 +31,9 @@ var (
 	Pods       = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
 	Secrets    = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
 	ConfigMaps = kindOf(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	Leases     = kindOf(coordinationv1.SchemeGroupVersion.WithKind("Lease"))
+	Events     = kindOf(corev1.SchemeGroupVersion.WithKind("Event"))
+	Nodes      = kindOf(corev1.SchemeGroupVersion.WithKind("Node"))
 	Apps       = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
 )
 
@@ -186,15 +190,26 @@ func Scatter(count, total, seed int) []int {
 	return append(newRandom("scatter", seed).Perm(last)[:count-1], last)
 }
 
-// Change changes the status of a generated pod or App in place, as a kubelet or
-// an operator would. seed determines the new values.
+// Change changes a generated object in place, as a kubelet or an operator would. It
+// does not support Secrets and ConfigMaps. seed determines the new values.
 func Change(o client.Object, seed int) {
 	r := newRandom("change", seed)
-	if app, ok := o.(*unstructured.Unstructured); ok {
-		app.Object["status"] = r.appStatus(app.GetGeneration())
-		return
+	switch o := o.(type) {
+	case *unstructured.Unstructured:
+		o.Object["status"] = r.appStatus(o.GetGeneration())
+	case *coordinationv1.Lease:
+		o.Spec.RenewTime = new(metav1.MicroTime(r.time()))
+	case *corev1.Event:
+		o.Count++
+		o.LastTimestamp = r.time()
+	case *corev1.Node:
+		now := r.time()
+		for i := range o.Status.Conditions {
+			o.Status.Conditions[i].LastHeartbeatTime = now
+		}
+	default:
+		r.changePod(o.(*corev1.Pod))
 	}
-	r.changePod(o.(*corev1.Pod))
 }
 
 // changePod makes the first container of a pod fail if it is ready, and restart

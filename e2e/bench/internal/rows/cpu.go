@@ -6,6 +6,7 @@ import (
 
 	"github.com/gocampus/hark/e2e/bench/internal/client"
 	"github.com/gocampus/hark/e2e/bench/internal/input"
+	"github.com/gocampus/hark/kube"
 )
 
 // This file has the groups about the CPU time of a start, an update and a relist. They
@@ -13,11 +14,13 @@ import (
 // machine.
 
 // The rates of updates, per second. At the slow one, most of the time goes into waking
-// the process. highestRate is about what a real server reaches.
+// the process. highestRate is about what a real server reaches. At burstRate, a watch
+// delivers its events as fast as the program takes them, as after a delay.
 const (
 	slowRate    = 50
 	fastRate    = 1000
 	highestRate = 2000
+	burstRate   = 1_000_000
 )
 
 // dropinRows returns a row for each drop-in, with and without managedFields. Their names
@@ -74,7 +77,29 @@ func fastUpdatesGroup(s Scale) Group {
 		dropinRows("streamed", start),
 		dropinRows("streamed-sync", syncTime(objects)), dropinRows("streamed-time", handleTime(objects)),
 		updateRows(job), dropinRows("relist", relist))
+	rows = append(rows, row{
+		name: "listers-streamed-trimmed", value: start,
+		peer: slimmed, ours: side{slimmed.name + "+hark", "`clientgo` with the same transform"},
+	})
 	return Group{Name: "cpu-fast", job: job, measure: (*Runner).measureReplay, rows: rows}
+}
+
+// burstGroup has a kind whose objects change only in a few bytes. Each is updated once.
+func burstGroup(kind kube.Kind, count int) Group {
+	name := kind.GVR.Resource
+	objects := fmt.Sprintf("%d %ss", count, kind.GVK.Kind)
+	start := value{client.SyncCPU, "CPU per object at the start, with " + objects}
+	update := value{client.UpdateCPU, "CPU per update in a burst, with " + objects}
+
+	return Group{
+		Name:    "cpu-burst-" + name,
+		job:     client.Job{Set: input.Set{Kind: kind, Count: count}, Updates: count, Rate: burstRate},
+		measure: (*Runner).measureReplay,
+		rows: []row{
+			{name: name + "-start", value: start, peer: stock, ours: harkStock},
+			{name: name + "-update-burst", value: update, peer: stock, ours: harkStock},
+		},
+	}
 }
 
 // listsGroup has the start on a server without streaming lists.

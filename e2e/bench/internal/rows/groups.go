@@ -47,6 +47,7 @@ func Groups(s Scale) []Group {
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
 		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s),
+		burstGroup(input.Leases, s.Pods), burstGroup(input.Events, s.Pods), burstGroup(input.Nodes, s.Pods/10),
 		textGroup(s), gzippedTextGroup(s), shortTextGroup(s), copiedTextGroup(s), listedTextGroup(s),
 		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2), realSyncGroup(s),
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
