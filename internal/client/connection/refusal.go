@@ -127,15 +127,16 @@ func (r Request) refusalError(refused refusal) *watcherr.Error {
 }
 
 // plainNotFound is an API server's response for an unknown path, such as that
-// of a kind whose CRD was deleted. The quotes are those that excerpt adds.
-const plainNotFound = `"404 page not found"`
+// of a kind whose CRD was deleted. From Kubernetes 1.38 on, it is the message of a Status.
+const plainNotFound = "404 page not found"
 
 // errorMessage returns the message for a refusal: the request, followed by the
 // server's message or a description of its response. The request is left out of
 // a refusal by RBAC, which names it already.
 func (r Request) errorMessage(errorType watcherr.Type, refused refusal) string {
 	message := refused.status.Message
-	lacksDetails := message == "" && (refused.text == "" || refused.text == plainNotFound)
+	isPlain := refused.text == "" || refused.text == strconv.Quote(plainNotFound) // as excerpt quotes it
+	lacksDetails := message == plainNotFound || message == "" && isPlain
 	switch {
 	case errorType == watcherr.NotFound && lacksDetails:
 		message = "the server could not find the requested resource"
