@@ -56,7 +56,8 @@ type Options struct {
 	// does. This costs more than the write itself. By default they are recorded
 	// only for objects changed by server-side apply.
 	TrackManagedFields bool
-	// Version is the server's version. Default "v1.37.3".
+	// Version is the server's version. Default "v1.37.3". From "v1.38.0" on, a deletion
+	// returns the resourceVersion of the removal, and an unknown path gets a Status.
 	Version string
 
 	// RequestLimit is the number of requests that are kept for Requests. Default

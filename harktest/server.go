@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -97,6 +98,7 @@ func (s *Server) initService(hooks service.Options) error {
 	s.store = mvcc.New[*object.Version](mvcc.Options{Start: o.StartVersion, History: o.History})
 
 	hooks.TrackFields = o.TrackManagedFields
+	hooks.ReturnsRemovalVersion = isAtLeast138(o.Version)
 	s.service = service.New(s.kinds, s.store, hooks)
 	return s.service.CreateNamespaces("default", "kube-node-lease", "kube-public", "kube-system")
 }
@@ -115,6 +117,7 @@ func (s *Server) initHTTP() error {
 		NoAggregatedDiscovery: o.NoAggregatedDiscovery,
 		Token:                 o.Token,
 		Version:               versionInfo(o.Version),
+		IsAtLeast138:          isAtLeast138(o.Version),
 		Faults:                s.faults,
 		Record:                s.requests.recordRequest,
 	})
@@ -193,6 +196,12 @@ func versionInfo(gitVersion string) version.Info {
 		Compiler:     runtime.Compiler,
 		Platform:     runtime.GOOS + "/" + runtime.GOARCH,
 	}
+}
+
+// isAtLeast138 reports whether a version is that of Kubernetes 1.38 or later.
+func isAtLeast138(gitVersion string) bool {
+	minor, _ := strconv.Atoi(versionInfo(gitVersion).Minor) // 0 for any other text
+	return minor >= 38
 }
 
 // Close closes the port and all connections, and returns when all requests have

@@ -29,7 +29,9 @@ var (
 	timeText   = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
 	storageKey = regexp.MustCompile(`Key: /\S+,`)
 	goType     = regexp.MustCompile(`(into Go value of type )(?:struct \{.*\}|[\w.\[\]*]+(?: \{\})?)`)
-	digits     = regexp.MustCompile(`\d+`)
+	// Unlike the libraries of harktest, the server does not quote the value of such a field.
+	immutable = regexp.MustCompile(`Invalid value: \S+: field is immutable`)
+	digits    = regexp.MustCompile(`\d+`)
 )
 
 // Patterns for a resourceVersion within a text. Such a version is not ranked,
@@ -203,6 +205,7 @@ func (n *normalizer) normalizeText(s string) string {
 		return digits.ReplaceAllString(match, "VERSION")
 	})
 	s = storageKey.ReplaceAllString(s, "Key: KEY,")
+	s = immutable.ReplaceAllString(s, "Invalid value: VALUE: field is immutable")
 	s = goType.ReplaceAllString(s, "${1}TYPE")
 	s = versionInJSON.ReplaceAllString(s, "${1}VERSION")
 	s = versionInConflict.ReplaceAllString(s, "${1}(VERSION)")

@@ -115,7 +115,7 @@ func policyCases() map[string]permissionCase {
 		{"Validating", "validations: [{expression: 'true'}]", "validationActions: [Audit], ", 30},
 		{
 			"Mutating", "reinvocationPolicy: Never, " +
-				"mutations: [{patchType: JSONPatch, jsonPatch: {expression: '[]'}}]", "", 36,
+				"mutations: [{patchType: JSONPatch, jsonPatch: {expression: '[JSONPatch{op: \"remove\", path: \"/a\"}]'}}]", "", 36,
 		},
 	} {
 		header := "{apiVersion: admissionregistration.k8s.io/v1, metadata: {name: ID}, kind: " + flavor.name

@@ -57,9 +57,11 @@ func compactingServer(t *testing.T) *server {
 	return s
 }
 
-// startHarktest starts harktest. Like the real server, it tracks managed fields.
+// startHarktest starts harktest. It has the real server's version, and tracks managed fields.
 func startHarktest(t *testing.T) *server {
-	s := harktest.StartWith(t, harktest.Options{TLS: true, TrackManagedFields: true})
+	s := harktest.StartWith(t, harktest.Options{
+		TLS: true, TrackManagedFields: true, Version: cluster.BuiltVersions().Kubernetes,
+	})
 	config := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := s.WriteKubeconfig(config); err != nil {
 		t.Fatal(err)

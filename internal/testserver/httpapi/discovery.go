@@ -203,8 +203,7 @@ func (h *Handler) serveGroup(w http.ResponseWriter, r *http.Request, name string
 			return h.writeObject(w, r, http.StatusOK, gvk, &group)
 		}
 	}
-	http.NotFound(w, r)
-	return nil
+	return h.serveUnknownPath(w, r)
 }
 
 // serveResourceList answers /api/v1 and /apis/GROUP/VERSION.

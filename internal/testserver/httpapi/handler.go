@@ -35,6 +35,9 @@ type Options struct {
 	Token string
 	// Version is the response to /version.
 	Version version.Info
+	// IsAtLeast138 selects the responses that Kubernetes 1.38 has changed: the Status of a
+	// deletion has a resourceVersion, and an unknown path gets a Status.
+	IsAtLeast138 bool
 
 	// Faults holds the faults that tests have injected. It must not be nil.
 	Faults *fault.Set

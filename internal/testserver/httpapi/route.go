@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/gocampus/hark/internal/testserver/kind"
 	"github.com/gocampus/hark/internal/testserver/service"
 )
@@ -55,7 +58,7 @@ func (h *Handler) serveNonResource(w http.ResponseWriter, r *http.Request) error
 	case r.URL.Path == "/":
 		return h.writePlainJSON(w, r, map[string][]string{"paths": h.rootPaths()})
 	default:
-		http.NotFound(w, r)
+		return h.serveUnknownPath(w, r)
 	}
 	return nil
 }
@@ -164,8 +167,7 @@ func (h *Handler) serveMainResource(
 	}
 }
 
-// serveUnknownResource answers a request for a resource that is not served. The
-// response is a Status if the group is built in, and plain text otherwise.
+// serveUnknownResource answers a request for a resource that is not served.
 func (h *Handler) serveUnknownResource(
 	w http.ResponseWriter, r *http.Request, info RequestInfo,
 ) error {
@@ -175,6 +177,19 @@ func (h *Handler) serveUnknownResource(
 	})
 	if isBuiltInGroup {
 		return notFoundError()
+	}
+	return h.serveUnknownPath(w, r)
+}
+
+// serveUnknownPath answers a request for a path outside of the built-in groups.
+func (h *Handler) serveUnknownPath(w http.ResponseWriter, r *http.Request) error {
+	if h.options.IsAtLeast138 {
+		return &apierrors.StatusError{ErrStatus: metav1.Status{
+			Status:  metav1.StatusFailure,
+			Code:    http.StatusNotFound,
+			Reason:  metav1.StatusReasonNotFound,
+			Message: "404 page not found",
+		}}
 	}
 	http.NotFound(w, r)
 	return nil

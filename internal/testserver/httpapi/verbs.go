@@ -165,7 +165,7 @@ func (h *Handler) serveDelete(
 	if !gone || deleteReturnsObject(t.Kind) {
 		return h.writeStoredObject(w, r, http.StatusOK, t.Kind, stored)
 	}
-	return h.writeObject(w, r, http.StatusOK, statusKind, &metav1.Status{
+	status := &metav1.Status{
 		Status: metav1.StatusSuccess,
 		Details: &metav1.StatusDetails{
 			Name:  t.Name,
@@ -173,7 +173,11 @@ func (h *Handler) serveDelete(
 			Kind:  t.Kind.Plural, // a real server also puts the resource here
 			UID:   stored.Meta().GetUID(),
 		},
-	})
+	}
+	if h.options.IsAtLeast138 {
+		status.ResourceVersion = stored.Meta().GetResourceVersion()
+	}
+	return h.writeObject(w, r, http.StatusOK, statusKind, status)
 }
 
 // warnOfOrphans adds the kind's OrphanWarning to the response, if a deletion names

@@ -223,13 +223,23 @@ func (s *Service) commitUpdate(t Target, record *Record, version *object.Version
 	})
 }
 
-// removeUnlessDryRun deletes a record. A dry run does nothing.
-func (s *Service) removeUnlessDryRun(t Target, record *Record, dryRun bool) error {
+// removeUnlessDryRun deletes a record. A dry run does nothing. It returns
+// response, which gets the resourceVersion of the removal with
+// Options.ReturnsRemovalVersion.
+func (s *Service) removeUnlessDryRun(
+	t Target, record *Record, response *object.Version, dryRun bool,
+) (*object.Version, error) {
 	if dryRun {
-		return nil
+		return response, nil
 	}
-	_, err := s.commitRemoval(t, record)
-	return err
+	removed, err := s.commitRemoval(t, record)
+	if err != nil || !s.options.ReturnsRemovalVersion {
+		return response, err
+	}
+
+	response = object.New(t.Kind, response.Copy())
+	response.Meta().SetResourceVersion(removed.Meta().GetResourceVersion())
+	return response, nil
 }
 
 // commitRemoval deletes a record and returns the version that watches receive.

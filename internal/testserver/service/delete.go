@@ -117,7 +117,8 @@ func (s *Service) tryDelete(
 		return version, true, err
 	default: // removeAtOnce
 		if d.beforeRemoval == nil || d.dryRun() {
-			return old, true, s.removeUnlessDryRun(t, record, d.dryRun())
+			version, err = s.removeUnlessDryRun(t, record, old, d.dryRun())
+			return version, true, err
 		}
 		d.beforeRemoval()
 		version, err = s.removeNewest(t, d.options.Preconditions)

@@ -24,6 +24,10 @@ type Options struct {
 	// objects that already have some, usually from a server-side apply.
 	TrackFields bool
 
+	// ReturnsRemovalVersion gives the result of each deletion the resourceVersion of the
+	// removal, as in Kubernetes 1.38. Before that, it was mostly the last stored one.
+	ReturnsRemovalVersion bool
+
 	// BeforeStore, if not nil, may change next, an object that is being created
 	// or updated, like a mutating webhook. old is nil for a creation, and must
 	// not be changed. BeforeStore runs before validation, and again if the write

@@ -136,7 +136,7 @@ func (s *Service) tryUpdate(
 	// update completes the deletion. The client gets the updated object, but that
 	// state is never stored.
 	if isReadyForRemoval(metadataOf(next)) && !waitsForContentDeletion(next) {
-		return object.New(t.Kind, next), s.removeUnlessDryRun(t, record, o.DryRun)
+		return s.removeUnlessDryRun(t, record, object.New(t.Kind, next), o.DryRun)
 	}
 	return s.commitIfChanged(t, record, next, o.DryRun)
 }
