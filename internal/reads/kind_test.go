@@ -29,11 +29,12 @@ func trackLists(t testing.TB, count int, calls *int, fields ...Field) *Kind {
 		}
 		r := keyNamed(fmt.Sprint(n))
 		kind.RecordList(tracker.Begin(r), &Query{
-			Selectors: []labels.Selector{countingSelector{selector, calls}},
+			Selectors: []labels.Selector{selector},
 			Fields:    fields,
 		})
 		tracker.EndRun(r, true)
 	}
+	countSelectorCalls(tracker, calls)
 	return kind
 }
 
@@ -129,9 +130,8 @@ func TestReaders_asksNoListOfThousandsOfOtherValues(t *testing.T) {
 	tracker := New(nil)
 	kind := tracker.AddKind(KindOptions{})
 	calls := 0
-	q := queryIn("app", "v", 10_000)
-	q.Selectors[0] = countingSelector{q.Selectors[0], &calls}
-	kind.RecordList(tracker.Begin(keyNamed("a")), q)
+	kind.RecordList(tracker.Begin(keyNamed("a")), queryIn("app", "v", 10_000))
+	countSelectorCalls(tracker, &calls)
 
 	if keys := readersOf(t, kind, update(t, nil, labels.Set{"app": "other"})); len(keys) > 0 || calls > 0 {
 		t.Errorf("got %v after %d calls of the selector", keys, calls)

@@ -271,7 +271,13 @@ func (s countingSelector) Matches(l labels.Labels) bool {
 	return s.Selector.Matches(l)
 }
 
-func (s countingSelector) DeepCopySelector() labels.Selector { return s }
+// countSelectorCalls wraps the selectors of the recorded lists. RecordList would leave such a
+// wrapper out, because it is no standard selector.
+func countSelectorCalls(tracker *Tracker, calls *int) {
+	for _, r := range tracker.reads {
+		r.list.Selectors[0] = countingSelector{r.list.Selectors[0], calls}
+	}
+}
 
 func TestReaders_asksFewOfManyLists(t *testing.T) {
 	for format, want := range map[string]int{
@@ -288,11 +294,10 @@ func TestReaders_asksFewOfManyLists(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := keyNamed(fmt.Sprint(n))
-			kind.RecordList(tracker.Begin(r), &Query{
-				Selectors: []labels.Selector{countingSelector{selector, &calls}},
-			})
+			kind.RecordList(tracker.Begin(r), &Query{Selectors: []labels.Selector{selector}})
 			tracker.EndRun(r, true)
 		}
+		countSelectorCalls(tracker, &calls)
 
 		object, err := codec.Encode(&metav1.PartialObjectMetadata{
 			Name: "x", Labels: labels.Set{"app": "web", "site": "s7"},

@@ -21,8 +21,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// countingSelector counts how often it is asked for its terms. Some selectors sort
-// them each time, and the values of a term can only be had as a copy.
+// countingSelector counts how often it is asked for its terms.
 type countingSelector struct {
 	labels.Selector
 	calls int
@@ -33,9 +32,10 @@ func (s *countingSelector) Requirements() (labels.Requirements, bool) {
 	return s.Selector.Requirements()
 }
 
-func TestList_takesItsSelectorApartAtMostOnce(t *testing.T) {
+// The terms of such a selector need not say what it matches.
+func TestList_neverAsksASelectorOfTheProgramsOwnTypeForItsTerms(t *testing.T) {
 	const namespaces = 4
-	for secrets, want := range map[int]int{60: 0, 100 * namespaces: 1} {
+	for _, secrets := range []int{60, 100 * namespaces} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, namespaces, true)
 			for n := range secrets {
@@ -47,9 +47,9 @@ func TestList_takesItsSelectorApartAtMostOnce(t *testing.T) {
 			for _, l := range []lister{w.startHarkctrl(), w.startInformer(), native, dropIn} {
 				selector := &countingSelector{Selector: labels.ValidatedSetSelector{"app": "web"}}
 				found := must.Get(l.list(t.Context(), query{selector: selector}))
-				if len(found) != secrets || selector.calls != want {
-					t.Errorf("%s has found %d of %d, and asked for the terms %d times; want %d",
-						l.name, len(found), secrets, selector.calls, want)
+				if len(found) != secrets || selector.calls != 0 {
+					t.Errorf("%s has found %d of %d, and asked for the terms %d times",
+						l.name, len(found), secrets, selector.calls)
 				}
 			}
 		})

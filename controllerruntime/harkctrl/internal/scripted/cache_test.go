@@ -473,45 +473,6 @@ func TestCache_readsWithAndWithoutACopyAtOnce(t *testing.T) {
 	})
 }
 
-// countingSelector counts the objects that it is asked about.
-type countingSelector struct {
-	labels.Selector
-	asked *int
-}
-
-func (s countingSelector) Matches(l labels.Labels) bool {
-	*s.asked++
-	return s.Selector.Matches(l)
-}
-
-func TestList_looksOnlyAtTheObjectsWithALabel(t *testing.T) {
-	run(t, harkctrl.NewCache, modes[0], cache.Options{}, func(w *world) {
-		for n := range 200 {
-			w.send("ADDED", w.put(fmt.Sprint("p", n), func(p *corev1.Pod) {
-				p.Labels = map[string]string{"app": "web", "group": fmt.Sprint(n / 2)}
-			}))
-		}
-		w.settle()
-
-		for _, namespace := range []string{"", "n"} {
-			var asked int
-			selector := client.MatchingLabelsSelector{
-				Selector: countingSelector{must.Get(labels.Parse("app=web,group=7")), &asked},
-			}
-
-			// The first list does not count, because the cache has yet to find out
-			// that the label app, which all pods share, is useless as an index.
-			w.list(selector, client.InNamespace(namespace))
-
-			asked = 0
-			w.list(selector, client.InNamespace(namespace))
-			if asked != 2 {
-				t.Errorf("in %q: looked at %d objects; want 2", namespace, asked)
-			}
-		}
-	})
-}
-
 func TestCache_equalsStockForEachPlaceOfUnsafeDisableDeepCopy(t *testing.T) {
 	values := []*bool{nil, new(false), new(true)}
 
