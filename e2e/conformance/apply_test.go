@@ -60,9 +60,15 @@ func TestApply_knowsTheDefaultsInAtomicValues(t *testing.T) {
 	applytest.CompareDefaults(t, realConfig(t), randtest.Seed(t), 500)
 }
 
+// hasGadgets reports whether the server can list Gadgets. It starts its cache of a custom kind
+// only with the first request, and refuses lists until that is filled.
 func hasGadgets(t *testing.T, config *rest.Config) bool {
-	_, err := kubernetes.NewForConfigOrDie(config).ServerResourcesForGroupVersion("example.com/v1")
-	if !apierrors.IsNotFound(err) {
+	client := kubernetes.NewForConfigOrDie(config)
+	_, err := client.ServerResourcesForGroupVersion("example.com/v1")
+	if err == nil {
+		err = client.RESTClient().Get().AbsPath("/apis/example.com/v1/gadgets").Do(t.Context()).Error()
+	}
+	if !apierrors.IsNotFound(err) && !apierrors.IsTooManyRequests(err) {
 		rig.Must(t, err)
 	}
 	return err == nil

@@ -105,7 +105,8 @@ func startAuditedCluster(t *testing.T) (*cluster.Cluster, string) {
 	o.APIServerArgs = []string{"--audit-policy-file=" + policy, "--audit-log-path=" + audit}
 
 	// With streaming lists, the command would never use its permission to list.
-	o.APIServerArgs = append(o.APIServerArgs, "--feature-gates=WatchList=false")
+	// From Kubernetes 1.38 on, they cannot be turned off.
+	o.APIServerArgs = append(o.APIServerArgs, "--emulated-version=1.37", "--feature-gates=WatchList=false")
 	return cluster.Start(t, o), audit
 }
 
