@@ -1,6 +1,9 @@
 package dropin
 
 import (
+	"reflect"
+	goruntime "runtime"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -8,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
@@ -53,6 +57,42 @@ func hasLongValues(configMap any, size int) bool {
 		entries = len(data) + len(binaryData)
 	}
 	return entries > 0 && size >= max(wire.LongPayload, entries*overhead)
+}
+
+// copyConfigMap is Copy for a ConfigMap that is stored as bytes. That is hardly more than its
+// strings, which the copies of one value share. Without that value, eight workers that list
+// could need eight times the memory.
+func (i *SharedIndexInformer) copyConfigMap(object *wire.Object, listLength int) any {
+	shared := i.Read(object, listLength)
+	copyable, ok := shared.(runtime.Object)
+	if !ok {
+		return i.encoder.valueOf(object)
+	}
+
+	// A copy does not point to the shared value. If a collection freed that, the next list
+	// would decode all strings again while this one still holds them. A Get is left out,
+	// because it repeats the strings of only one object.
+	copied := copyable.DeepCopyObject()
+	if listLength != decoded.NoList {
+		keepAliveWithData(copied, shared)
+	}
+	return copied
+}
+
+// keepAliveWithData keeps value from being freed before the data of a ConfigMap. The ConfigMap
+// itself would not do, because a list holds its items by value.
+func keepAliveWithData(configMap runtime.Object, value any) {
+	var data any
+	switch m := configMap.(type) {
+	case *corev1.ConfigMap:
+		data = m.Data
+	case *unstructured.Unstructured:
+		data = m.Object["data"]
+	}
+
+	if v := reflect.ValueOf(data); v.Kind() == reflect.Map && v.Len() > 0 {
+		goruntime.AddCleanup((*byte)(v.UnsafePointer()), func(any) {}, value)
+	}
 }
 
 // keepDecoded returns an object that holds value instead of encoded, its bytes.

@@ -168,13 +168,13 @@ func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
 // Copy is like Read, but the caller may modify the value, unless a transform has
 // made it something other than a runtime.Object.
 func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
-	// If a decoded value is at hand, copy that. A ConfigMap is hardly more than its strings,
-	// which the copies of one value share. Without that value, eight workers that list could
-	// need eight times the memory.
 	shared := flat.Unwrap(object)
-	if object.IsConfigMap() {
-		shared = i.Read(object, listLength)
-	} else if shared == nil {
+	if shared == nil && object.IsConfigMap() {
+		return i.copyConfigMap(object, listLength)
+	}
+
+	// If a decoded value is at hand, copy that.
+	if shared == nil {
 		shared = i.values.Peek(object)
 	}
 	if copyable, ok := shared.(runtime.Object); ok {

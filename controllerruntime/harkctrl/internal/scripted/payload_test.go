@@ -184,6 +184,7 @@ func TestHeap_holdsManyFilesOnceForEightLists(t *testing.T) {
 		var lists [8]corev1.ConfigMapList
 		for n := range lists {
 			utilruntime.Must(c.List(ctx, &lists[n]))
+			heaptest.Collect() // which frees whatever the copies do not hold
 		}
 		holdUntilDone(ctx, &lists)
 	})
