@@ -89,15 +89,6 @@ func withOnlyStatus(object any) any {
 	return object
 }
 
-// statusMask selects the status of an object in JSON.
-var statusMask = func() *wire.Mask {
-	mask := wire.NewMask()
-	for _, name := range []string{"apiVersion", "kind", "status"} {
-		mask.KeepJSON(name)
-	}
-	return mask
-}()
-
 // isStoredIn reports whether a cached object is the same object, and has the same status.
 func (s *Status) isStoredIn(cached *wire.Object) bool {
 	if cached.UID() != string(s.object.GetUID()) {
@@ -108,7 +99,7 @@ func (s *Status) isStoredIn(cached *wire.Object) bool {
 	_, decodesItself := s.object.(json.Unmarshaler)
 	if cached.Encoding() == wire.JSON && (!decodesItself || s.goType == unstructuredType) {
 		var err error
-		cached, err = cached.Masked(statusMask)
+		cached, err = cached.OnlyStatus()
 		if err != nil {
 			return false
 		}
