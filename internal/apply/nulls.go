@@ -17,8 +17,8 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// A null in the JSON of a configuration has one of two origins. Most are what has become of a
-// nil map, slice or pointer, or of a zero time, and mean that the field is not set. But an
+// A null in the JSON of a configuration has one of two origins. Most come from a nil map,
+// slice or pointer, or from a zero time, and mean that the field is not set. But an
 // untyped nil, or a null in raw JSON, is a value in a custom resource, as in the values of a
 // Helm chart. Those are sent wherever the server stores them.
 

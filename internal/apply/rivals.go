@@ -172,9 +172,13 @@ func restoredPort(given, edited any, isOnly bool) any {
 	restored := map[string]any{}
 	for name, value := range old {
 		// These default to the number, and must follow it.
-		isDefault := name == "targetPort" && value == old["port"] || name == "hostPort" && value == old["containerPort"]
+		isDefaultTarget := name == "targetPort" && value == old["port"]
+		isDefaultHost := name == "hostPort" && value == old["containerPort"]
+		isDefault := isDefaultTarget || isDefaultHost
+
 		stays := old["name"] == fields["name"] && name != "protocol" && !isDefault
-		if stays || name == "nodePort" && isOnly {
+		isInherited := name == "nodePort" && isOnly
+		if stays || isInherited {
 			restored[name] = value
 		}
 	}

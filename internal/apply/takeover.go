@@ -87,7 +87,8 @@ func (w *write) isCreator(e entry, own *fieldpath.Set) bool {
 	spec := pathOf(w.config.specName())
 	reference := append(pathOf("metadata", "ownerReferences"), fieldpath.KeyElementByFields("uid", w.owner.Object.UID()))
 	sharesSpec := !setBelow(e.set.Intersection(own), spec).Empty()
-	return e.Manager == w.manager || e.set.Has(spec) || e.set.Has(reference) && sharesSpec
+	hasCreated := e.set.Has(spec) || (e.set.Has(reference) && sharesSpec)
+	return hasCreated || e.Manager == w.manager
 }
 
 // possibleDefaults returns those of a creator's fields that the server may have added.

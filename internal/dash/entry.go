@@ -116,7 +116,7 @@ func newKeyEntry(k *telemetry.KeyStatus, kind string) keyEntry {
 
 // statesWhileStopping corrects the keys of a controller that is stopping. Those in
 // its queue are not going to run, whatever the queue says. It modifies keys, and
-// returns those that are not idle.
+// leaves the idle ones out of the result.
 func statesWhileStopping(keys []telemetry.KeyStatus) []telemetry.KeyStatus {
 	// Such a key has succeeded, and has only asked to be looked at again later.
 	keys = slices.DeleteFunc(keys, func(k telemetry.KeyStatus) bool {
@@ -177,7 +177,8 @@ func (k *keyEntry) addRuns(runs runSummary) {
 // is not retried until its object changes, and an abandoned one is not retried at
 // all. If a filter has failed, there was no try.
 func (k *keyEntry) isRetried() bool {
-	return k.Failing && k.State != parked && k.State != abandoned && k.State != filterFailed
+	getsNoRetry := k.State == parked || k.State == abandoned || k.State == filterFailed
+	return k.Failing && !getsNoRetry
 }
 
 // isPending reports whether the key has a run that has not ended, or is still owed.

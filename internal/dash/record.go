@@ -194,7 +194,9 @@ func (r *recorder) recordCauses(history *keyHistory, run *finishedRun, ended *te
 		// shows it, so it is skipped here. But if all causes are WasTried, the last
 		// one is kept, and is shown as "retry".
 		isOnlyCause := i == len(ended.Causes)-1 && len(run.causes) == 0
-		if cause.WasTried && !isOnlyCause || isManual && cause.Kind == nil {
+		isRepeated := cause.WasTried && !isOnlyCause
+		isManualRequeue := isManual && cause.Kind == nil
+		if isRepeated || isManualRequeue {
 			continue
 		}
 		shown := history.newRunCause(cause, ended.Started.Add(-ended.Waited))

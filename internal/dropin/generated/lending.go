@@ -26,7 +26,10 @@ import (
 // isDirect is false for fakes and wrappers, which may filter or change objects.
 func LendingCopy(client any) (lending any, isDirect bool) {
 	t := reflect.TypeOf(client)
-	if t == nil || t.Kind() != reflect.Pointer || (!isPartOfAClient(t) && !isGeneratedClient(t.Elem())) {
+	if t == nil || t.Kind() != reflect.Pointer {
+		return nil, false
+	}
+	if !isPartOfAClient(t) && !isGeneratedClient(t.Elem()) {
 		return nil, false
 	}
 

@@ -45,7 +45,7 @@ func TestCompactOrRefuse_refusesOnlyALargePayloadThatDoesNotShrink(t *testing.T)
 	}
 }
 
-// outcomes compacts objects in turn, and says what has become of each.
+// outcomes compacts objects in turn, and says how each is stored.
 func outcomes(t *testing.T, objects ...*Object) string {
 	var c Compactor
 	var stored []*Object // as a store would, because the bases are held weakly
