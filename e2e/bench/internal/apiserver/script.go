@@ -28,6 +28,8 @@ type Script struct {
 	HasOrdinaryList bool
 	// IsUncompressed makes it send streaming lists without gzip.
 	IsUncompressed bool
+	// IsMetadataOnly makes it send what a metadata client asks for. The kind must be built in.
+	IsMetadataOnly bool
 }
 
 // Step changes the status of Count different objects, which input.Scatter chooses.
@@ -80,7 +82,7 @@ func newServer(script Script) (*server, error) {
 		return nil, err
 	}
 
-	s := &server{kind: script.Set.Kind, isUncompressed: script.IsUncompressed}
+	s := &server{kind: script.Set.Kind, isUncompressed: script.IsUncompressed, isMetadataOnly: script.IsMetadataOnly}
 	version := firstVersion
 	encodeNext := func(o client.Object) []byte {
 		version++
@@ -171,7 +173,7 @@ func (s *server) encodeOrdinaryList(objects [][]byte, version int) []byte {
 
 	var compressed bytes.Buffer
 	zip := must.Get(gzip.NewWriterLevel(&compressed, gzip.BestSpeed))
-	must.Get(zip.Write(s.envelope(s.kind.GVK.Kind+"List", list)))
+	must.Get(zip.Write(envelope(s.kind.GVK.GroupVersion().WithKind(s.kind.GVK.Kind+"List"), list)))
 	utilruntime.Must(zip.Close())
 	return compressed.Bytes()
 }

@@ -24,6 +24,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -84,6 +86,7 @@ type server struct {
 
 	ordinaryList   []byte // nil without Script.HasOrdinaryList
 	isUncompressed bool   // see Script
+	isMetadataOnly bool   // see Script
 }
 
 // pathOf returns the path of all objects of a kind.
@@ -211,16 +214,23 @@ func (s *server) encodeWatchEvent(eventType string, object []byte) []byte {
 		return fmt.Appendf(nil, `{"type":%q,"object":%s}`+"\n", eventType, object)
 	}
 
-	envelope := s.envelope(s.kind.GVK.Kind, object)
-	e := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope}}
+	kind := s.kind.GVK
+	if s.isMetadataOnly {
+		var metadata metav1.PartialObjectMetadata
+		utilruntime.Must(metadata.Unmarshal(object))
+		object = must.Get(metadata.Marshal())
+		kind = metav1.SchemeGroupVersion.WithKind("PartialObjectMetadata")
+	}
+
+	e := metav1.WatchEvent{Type: eventType, Object: runtime.RawExtension{Raw: envelope(kind, object)}}
 	frame := must.Get(e.Marshal())
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)
 }
 
 // envelope returns an object or a list as it travels in protobuf: after a magic prefix,
 // and within a runtime.Unknown that names its kind.
-func (s *server) envelope(kind string, raw []byte) []byte {
-	named := runtime.TypeMeta{APIVersion: s.kind.GVK.GroupVersion().String(), Kind: kind}
+func envelope(kind schema.GroupVersionKind, raw []byte) []byte {
+	named := runtime.TypeMeta{APIVersion: kind.GroupVersion().String(), Kind: kind.Kind}
 	return append([]byte("k8s\x00"), must.Get((&runtime.Unknown{TypeMeta: named, Raw: raw}).Marshal())...)
 }
 

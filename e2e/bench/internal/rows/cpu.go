@@ -77,11 +77,38 @@ func fastUpdatesGroup(s Scale) Group {
 		dropinRows("streamed", start),
 		dropinRows("streamed-sync", syncTime(objects)), dropinRows("streamed-time", handleTime(objects)),
 		updateRows(job), dropinRows("relist", relist))
-	rows = append(rows, row{
-		name: "listers-streamed-trimmed", value: start,
-		peer: slimmed, ours: side{slimmed.name + "+hark", "`clientgo` with the same transform"},
-	})
 	return Group{Name: "cpu-fast", job: job, measure: (*Runner).measureReplay, rows: rows}
+}
+
+// metadataGroup has informers that get only the metadata of pods.
+func metadataGroup(s Scale) Group {
+	pods := podsOnNodes(s.Pods)
+	start := value{client.SyncCPU, fmt.Sprintf("CPU per pod at the start, with the metadata of %d", pods.Count)}
+	update := value{client.UpdateCPU, "CPU per update of a pod's metadata, in a burst"}
+
+	return Group{
+		Name:    "cpu-metadata",
+		job:     client.Job{Set: pods, Updates: pods.Count, Rate: burstRate},
+		measure: (*Runner).measureReplay,
+		rows: []row{
+			{name: "metadata-start", value: start, peer: metadata, ours: harkMetadata},
+			{name: "metadata-update", value: update, peer: metadata, ours: harkMetadata},
+		},
+	}
+}
+
+// trimmedGroup has a handwritten transform that keeps only a few fields of each pod.
+func trimmedGroup(s Scale) Group {
+	pods := podsOnNodes(s.Pods / 2)
+	start := value{client.SyncCPU, fmt.Sprintf("CPU per pod at the start, with %d pods", pods.Count)}
+	harkSlimmed := side{slimmed.name + "+hark", "`clientgo` with the same transform"}
+
+	return Group{
+		Name:    "cpu-trimmed",
+		job:     client.Job{Set: pods},
+		measure: (*Runner).measureReplay,
+		rows:    []row{{name: "listers-streamed-trimmed", value: start, peer: slimmed, ours: harkSlimmed}},
+	}
 }
 
 // burstGroup has a kind whose objects change only in a few bytes. Each is updated once.

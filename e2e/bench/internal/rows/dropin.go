@@ -97,8 +97,6 @@ func dropinGroup(s Scale) Group {
 			{name: "dynamic-update", value: update, peer: dynamic, ours: harkDynamic},
 
 			{name: "metadata-heap-updated", value: updatedHeap, peer: metadata, ours: harkMetadata},
-			{name: "metadata-start", value: start, peer: metadata, ours: harkMetadata},
-			{name: "metadata-update", value: update, peer: metadata, ours: harkMetadata},
 
 			{name: "controller-heap-updated", value: updatedHeap, peer: operator, ours: controller},
 			{name: "controller-update", value: update, peer: operator, ours: controller},

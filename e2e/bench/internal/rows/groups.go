@@ -46,7 +46,7 @@ func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
-		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s),
+		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), metadataGroup(s), trimmedGroup(s),
 		burstGroup(input.Leases, s.Pods), burstGroup(input.Events, s.Pods), burstGroup(input.Nodes, s.Pods/10),
 		textGroup(s), gzippedTextGroup(s), shortTextGroup(s), copiedTextGroup(s), listedTextGroup(s),
 		listsGroup("small", s.Pods/10), listsGroup("large", s.Pods*15/2), realSyncGroup(s),

@@ -76,6 +76,7 @@ func (r *Runner) measureReplay(
 		Steps:           stepsOf(job),
 		HasOrdinaryList: hasSide("+unstreamed"),
 		IsUncompressed:  hasSide("+uncompressed"),
+		IsMetadataOnly:  hasSide("+metadata"),
 	})
 	if err != nil {
 		return nil, err
