@@ -51,7 +51,7 @@ func (s *source) decodeItem(object *wire.Object, implied schema.GroupVersionKind
 	_, isUnstructured := example.(runtime.Unstructured)
 	_, isMetadata := example.(*metav1.PartialObjectMetadata)
 	switch {
-	case s.informer.encoder.plan != nil && object.Encoding() == wire.Protobuf:
+	case s.informer.encoder.mayKeep(object):
 		s.decodeBuiltIn(object, &received)
 	case isUnstructured:
 		received.value, received.err = s.decodeUnstructured(object, implied)
@@ -111,9 +111,8 @@ func (s *source) decodeBuiltIn(object *wire.Object, received *receivedObject) {
 // transform that only strips managedFields.
 func (s *source) checkOnly(object *wire.Object) (received receivedObject, ok bool) {
 	i := s.informer
-	isStorable := i.encoder.plan != nil && object.Encoding() == wire.Protobuf
 	needsValue := i.transformEffect == mayChangeAnything || i.indexesValues.Load() || i.shard != nil
-	if !isStorable || needsValue || i.HasSynced() {
+	if !i.encoder.mayKeep(object) || needsValue || i.HasSynced() {
 		return received, false
 	}
 

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 
 	"github.com/gocampus/hark/internal/encoding/chunk"
@@ -38,12 +39,16 @@ type encoder struct {
 	cutter    wire.Cutter
 	compactor *wire.Compactor
 
+	// metadataKind is set if the values are PartialObjectMetadata. It is their kind, which
+	// their protobuf lacks, and may be empty.
+	metadataKind *schema.GroupVersionKind
+
 	// hasKeptDecoded is set by logDecoded, once a value has stayed decoded.
 	hasKeptDecoded *atomic.Bool
 }
 
-// newEncoder returns an encoder for values of the example's type.
-func newEncoder(example runtime.Object) encoder {
+// newEncoder returns an encoder for values of the example's type. kind is Direct.Kind.
+func newEncoder(example runtime.Object, kind schema.GroupVersionKind) encoder {
 	e := encoder{
 		valueType:      reflect.TypeOf(example),
 		compactor:      new(wire.Compactor),
@@ -54,18 +59,31 @@ func newEncoder(example runtime.Object) encoder {
 	}
 	e.codec = flat.NewCodec(e.valueType)
 
-	// A PartialObjectMetadata gets a kind that its bytes lack.
-	_, isMetadata := example.(*metav1.PartialObjectMetadata)
-	if plan := protobuf.PlanFor(e.valueType.Elem()); plan.IsObject() && plan.IsBuiltIn() && !isMetadata {
+	if plan := protobuf.PlanFor(e.valueType.Elem()); plan.IsObject() && plan.IsBuiltIn() {
 		e.plan = plan
 	}
+	if _, isMetadata := example.(*metav1.PartialObjectMetadata); isMetadata {
+		e.metadataKind = &kind
+	}
 	return e
+}
+
+// mayKeep reports whether the store may keep the bytes of an object that has arrived. The
+// response to a write has the whole object, even if the informer is only for its metadata.
+func (e *encoder) mayKeep(object *wire.Object) bool {
+	if e.metadataKind != nil {
+		return object.HasOnlyMetadata()
+	}
+	return e.plan != nil && object.Encoding() == wire.Protobuf
 }
 
 // decodeWire decodes protobuf, which requires e.plan. The value is returned even with an
 // error.
 func (e *encoder) decodeWire(raw []byte, strings *chunk.Strings) (metav1.Object, error) {
 	value := reflect.New(e.valueType.Elem()).Interface()
+	if e.metadataKind != nil {
+		value.(*metav1.PartialObjectMetadata).SetGroupVersionKind(*e.metadataKind)
+	}
 	return value.(metav1.Object), e.plan.Decode(raw, value.(protobuf.Message), strings)
 }
 

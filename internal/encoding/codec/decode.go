@@ -223,7 +223,7 @@ func decodeUnstructuredProtobuf(
 	if gvk.Empty() {
 		return errNoKind
 	}
-	object, err := scheme.Scheme.New(gvk)
+	object, err := newTyped(obj, gvk)
 	if err != nil {
 		return err
 	}
@@ -237,4 +237,13 @@ func decodeUnstructuredProtobuf(
 	}
 	into.SetGroupVersionKind(gvk)
 	return nil
+}
+
+// newTyped returns a value into which an object in protobuf can be decoded. A custom kind has
+// no type in the scheme, but only its metadata can arrive in protobuf.
+func newTyped(obj *wire.Object, gvk schema.GroupVersionKind) (runtime.Object, error) {
+	if obj.HasOnlyMetadata() {
+		return new(metav1.PartialObjectMetadata), nil
+	}
+	return scheme.Scheme.New(gvk)
 }
