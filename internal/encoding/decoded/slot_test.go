@@ -3,6 +3,7 @@ package decoded
 import (
 	"reflect"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -98,4 +99,22 @@ func TestValues_shareAHeldValueWhileSlotsComeAndGo(t *testing.T) {
 	}
 	readers.Wait()
 	heaptest.CollectUntil(t, "no slots", func() bool { return countSlots(stored) == 0 })
+}
+
+func TestValues_releaseASlotWhoseValueHasSurvivedCollections(t *testing.T) {
+	for _, size := range []int{0, 2 * maxYoung} {
+		pod := wiretest.Pod("a", "7")
+		pod.Status.Message = strings.Repeat("x", size)
+		stored := wiretest.Encode(t, wire.Protobuf, pod)
+
+		values := newValues()
+		held := must.Get(values.Share(stored, newValue))
+		heaptest.Collect()
+		if countSlots(stored) != 1 {
+			t.Errorf("with %d more bytes, a value that is held has lost its slot", size)
+		}
+		runtime.KeepAlive(held)
+
+		heaptest.CollectUntil(t, "no slots", func() bool { return countSlots(stored) == 0 })
+	}
 }

@@ -34,6 +34,8 @@ type Values struct {
 	// hotCount is set by each sweep, and cleared by TakeHotCount.
 	hotCount atomic.Int64
 
+	releaser releaser
+
 	// mu is taken before slot.mu. It also serializes lockOrAddSlot.
 	mu sync.Mutex
 	// toSweep lists the slots that the next sweep will visit, which are those
@@ -177,7 +179,7 @@ func (v *Values) lockWithValue(
 	address := (*byte)(reflect.ValueOf(value).UnsafePointer())
 	s.value = weak.Make(address)
 	s.isShared = false
-	runtime.AddCleanup(address, releaseAfterCleanup, weak.Make(s))
+	v.releaser.add(s, address)
 	return s, value, true, nil
 }
 
