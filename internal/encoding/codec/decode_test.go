@@ -89,6 +89,19 @@ func TestAs_decodesOnlyTheMetadata(t *testing.T) {
 	})
 }
 
+func TestDecode_makesAnUnstructuredOfTheMetadataOfACustomKind(t *testing.T) {
+	metadata := wiretest.Encode(t, wire.Protobuf, &metav1.PartialObjectMetadata{Name: "a"})
+
+	var got unstructured.Unstructured
+	if err := Decode(schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Gear"}, metadata, &got); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]any{"apiVersion": "example.com/v1", "kind": "Gear", "metadata": map[string]any{"name": "a"}}
+	if diff := cmp.Diff(got.Object, want); diff != "" {
+		t.Errorf("Decode (-got +want):\n%s", diff)
+	}
+}
+
 // gear is a type that no scheme knows.
 type gear struct {
 	metav1.TypeMeta   `json:",inline"`
