@@ -11,6 +11,8 @@ ROUNDS   ?= 3
 CLIENT_GO ?= v0.38.0
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
+# The suites whose tests need only Go. Parity has a target of its own.
+SUITES    = $(filter-out %/parity %/parity/generated,$(shell $(GO) list ./suites/virtual/...)) $(shell $(GO) list ./suites/real/compat ./suites/repository/...)
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 # Without grpc's pages of traces the linker drops methods that nothing calls: programs get much smaller.
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
@@ -18,7 +20,7 @@ BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
-CONTROL_PLANE ?= $$(cd e2e/cluster && $(GO) run ./cmd/hark-cluster build)
+CONTROL_PLANE ?= $$(cd suites/real/cluster && $(GO) run ./cmd/hark-cluster build)
 
 .PHONY: help test test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes bench-tool images snapshot
@@ -28,18 +30,18 @@ help:
 
 # The tests skip go vet, because make lint runs it.
 test: ## the tests of the library, the tool and controllerruntime, with a few seeds of each long run
-	$(GO) test -vet=off -short $(PACKAGES) ./controllerruntime/...
+	$(GO) test -vet=off -short $(PACKAGES) ./controllerruntime/... $(SUITES)
 
 test-all: ## all tests that need no real server or browser, at their full length
-	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./e2e/bench/... ./e2e/cast ./e2e/forms
-	$(LESS_GC) $(GO) test -vet=off -short ./e2e/cluster/...
+	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./suites/bench/... $(SUITES)
+	$(LESS_GC) $(GO) test -vet=off -short ./suites/real/cluster/...
 
-# The tag adds the tests of what client-go 0.38 has introduced. suites/repository needs the clone's own workspace.
+# The tag adds the tests of what client-go 0.38 has introduced. The suites that are left out need controller-runtime.
 client-go: CLIENT_GO_TESTS = -short
 client-go: ## the library's short tests and the tool's build with a newer client-go; CLIENT_GO=v0.38.0
 	$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) build ./cmd/hark/... ./examples/...
 	@$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) test -vet=off -tags clientgo38 $(CLIENT_GO_TESTS) \
-		$(filter-out %/suites/repository,$(shell $(GO) list ./...))
+		./... ./suites/real/compat $(addprefix ./suites/virtual/,cases generated simulation soak)
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
 lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
@@ -48,7 +50,7 @@ lint: ## gofmt, prettier, go mod tidy, and the linters of code and workflows
 	"$$(.ci/tool prettier)" --check internal/dash/page/*.js
 	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
 	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
-	cd e2e/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
+	cd suites/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
 	"$$(.ci/tool actionlint)"
 
 # The concurrent parts of the library and the tool. That leaves out the test server, the suites, lessons and examples,
@@ -66,33 +68,33 @@ race: ## the tests of the concurrent packages, with the race detector
 
 race-rest: ## the same for the other packages, and for long tests
 	$(TEST_RACE) $(RACE_LONG)
-	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(CONCURRENT) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...))
+	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(CONCURRENT) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) $(SUITES)
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
 	ln -sf hark bin/kubectl-hark
 
 parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=1 for all rows
-	$(LESS_GC) $(GO) test -vet=off -c -o bin/parity.test ./e2e/parity
+	$(LESS_GC) $(GO) test -vet=off -c -o bin/parity.test ./suites/virtual/parity
 	@GOGC=400 bin/parity.test -test.timeout 10m -test.run '/$(RUN)' $(if $(V),-v)
 	$(if $(RUN),,$(GENERATED))
 
 # On one thread a seed needs the least CPU, because virtual time leaves little to do in parallel.
-GENERATED = HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -C e2e/parity/generated -vet=off -count=1 -cpu 1 -timeout 2h
+GENERATED = HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -C suites/virtual/parity/generated -vet=off -count=1 -cpu 1 -timeout 2h
 
 parity-generated: SEEDS = 5000
 parity-generated: ## more generated programs beside controller-runtime; SEEDS=5000 FIRST=1, or SEED=42 TRACE=1 for one
 	$(GENERATED) -args -seeds $(SEEDS) -first $(or $(FIRST),1) $(if $(TRACE),-trace)
 
 outages: ## programs with many informers through outages, beside their peers; RUN=standby for some
-	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./controllerruntime/internal/outage -run '(Outages|Sequences)$$/$(RUN)' -args -all
+	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./suites/virtual/outage -run '(Outages|Sequences)$$/$(RUN)' -args -all
 
 outages-real: ## the same for a leader on clientgo, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
-		$(GO) test -vet=off -count=1 -v ./controllerruntime/internal/outage -run OutagesOnARealServer
+		$(GO) test -vet=off -count=1 -v ./suites/virtual/outage -run OutagesOnARealServer
 
 simulate: ## whole controllers under random faults; SEEDS=10000, or SEED=42 for one
-	$(GO) test -c -o bin/simulation.test ./suites/simulation
+	$(GO) test -c -o bin/simulation.test ./suites/virtual/simulation
 	@HARK_SEED=$(SEED) bin/simulation.test -seeds $(SEEDS)
 
 oracle: SEEDS = 1000
@@ -104,22 +106,22 @@ oracle-real: ## the same for 20 seeds, and three ordinary programs, on a real AP
 		$(GO) test -vet=off -count=1 -timeout 20m -parallel 20 ./controllerruntime/harkctrl -run OnARealServer
 
 soak: ## informers under random faults; SOAK=10m
-	$(GO) test ./suites/soak -count=1 -v -timeout 0 -args -last $(SOAK)
+	$(GO) test ./suites/virtual/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 	$(GO) test ./controllerruntime/harkctrl/internal/scripted -count=1 -run Random -args -seeds 2000
 
 fuzz: ## each fuzz target; FUZZTIME=20s
 	GO="$(GO)" .ci/fuzz $(FUZZTIME) $(PACKAGES)
 
 mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for some
-	$(GO) build -o bin/mutants ./suites/mutants
+	$(GO) build -o bin/mutants ./suites/virtual/mutants
 	@bin/mutants $(BUGS)
 
 conformance: ## harktest beside a real API server, which is built when it is first needed
-	cd e2e/conformance && $(GO) test -vet=off -count=1 -timeout 60m ./...
+	cd suites/real/conformance && $(GO) test -vet=off -count=1 -timeout 60m ./...
 
 clientgo-real: ## clientgo beside client-go, on a real API server
 	assets="$(CONTROL_PLANE)" && HARK_COMPAT_SERVERS="$$assets" \
-		$(GO) test -vet=off -count=1 -v -parallel 100 ./suites/compat -run TestDropIn
+		$(GO) test -vet=off -count=1 -v -parallel 100 ./suites/real/compat -run TestDropIn
 
 cache-suite: ## controller-runtime's cache tests with harkctrl.NewCache, on a real API server
 	GO="$(GO)" KUBEBUILDER_ASSETS="$(CONTROL_PLANE)" controllerruntime/upstream.sh
@@ -128,18 +130,18 @@ example-envtest: ## controllerruntime/example on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -vet=off -count=1 ./controllerruntime/example/cmd
 
 checkers: ## random faults on a real API server; DURATION=5m, RUN=History|Soak|Shards, SEED=42
-	cd e2e/checkers && HARK_SEED=$(SEED) $(GO) test -vet=off -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
+	cd suites/real/checkers && HARK_SEED=$(SEED) $(GO) test -vet=off -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
 
 controllers: ## Kubernetes' own controllers on client-go and on Hark, on a real API server
-	cd e2e/bench/controllers && GOWORK=off $(GO) mod tidy -diff
-	cd e2e/bench/controllers && GOWORK=off $(GO) test -vet=off -count=1 -v -timeout 60m .
-	$(GO) run ./e2e/bench -quick -rows kubernetes
+	cd suites/bench/controllers && GOWORK=off $(GO) mod tidy -diff
+	cd suites/bench/controllers && GOWORK=off $(GO) test -vet=off -count=1 -v -timeout 60m .
+	$(GO) run ./suites/bench -quick -rows kubernetes
 
 compat: ## Hark beside client-go; installs old servers and proxies; RUN=Real/steady/nginx
-	GO="$(GO)" RUN="$(RUN)" suites/compat/run.sh
+	GO="$(GO)" RUN="$(RUN)" suites/real/compat/run.sh
 
 browser: ## the dashboard and the alert rules; needs Chromium, npm and promtool
-	cd e2e/browser && $(GO) test -vet=off -count=1 -timeout 20m ./...
+	cd suites/real/browser && $(GO) test -vet=off -count=1 -timeout 20m ./...
 
 recipes: ## follow docs/start/install.md and the tutorial outside the clone
 	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
@@ -157,27 +159,27 @@ vuln: ## known vulnerabilities in the dependencies
 	$(GOVULNCHECK) work
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
-bench: ## Hark beside its peers; writes e2e/bench/results.md and the tables of the docs; ROUNDS=3, ROWS=REGEXP for some groups
-	ALL_MODULES=1 .ci/with-client-go $(CLIENT_GO) $(GO) build -o bin/bench-client-go ./e2e/bench
-	$(GO) run ./e2e/bench -client-go "$(CURDIR)/bin/bench-client-go" -rounds $(ROUNDS) -rows '$(ROWS)' \
-		-doc e2e/bench/results.md -timelines e2e/bench/chart/timelines
-	$(GO) run ./e2e/bench readme .
-	$(GO) run ./e2e/bench/chart
+bench: ## Hark beside its peers; writes suites/bench/results.md and the tables of the docs; ROUNDS=3, ROWS=REGEXP for some groups
+	.ci/with-client-go $(CLIENT_GO) $(GO) build -o bin/bench-client-go ./suites/bench
+	$(GO) run ./suites/bench -client-go "$(CURDIR)/bin/bench-client-go" -rounds $(ROUNDS) -rows '$(ROWS)' \
+		-doc suites/bench/results.md -timelines suites/bench/chart/timelines
+	$(GO) run ./suites/bench readme .
+	$(GO) run ./suites/bench/chart
 
 bench-replicas: # several processes for one controller; writes docs/reference/benchmarks-replicas.md
-	cd e2e/bench && $(GO) run ./replicas -doc ../../docs/reference/benchmarks-replicas.md
+	cd suites/bench && $(GO) run ./replicas -doc ../../docs/reference/benchmarks-replicas.md
 
 bench-writes: ## hark.Apply beside CreateOrPatch and an unconditional apply, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
-		$(GO) test -vet=off -timeout 30m ./e2e/bench/writes -bench . -benchtime 3x
+		$(GO) test -vet=off -timeout 30m ./suites/bench/writes -bench . -benchtime 3x
 
 bench-tool: ## hark watch beside kubectl get --watch, on a real API server; needs kubectl
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
-		$(GO) test -vet=off -timeout 30m ./e2e/bench/tool -bench . -benchtime $(ROUNDS)x
+		$(GO) test -vet=off -timeout 30m ./suites/bench/tool -bench . -benchtime $(ROUNDS)x
 
 images: ## the images of the docs; needs kubectl, Chromium and a font for Chinese
-	cd e2e/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
-	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./e2e/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
+	cd suites/real/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
+	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./suites/repository/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
 snapshot: ## check the configuration of a release, and make a trial one in dist
 	"$$(.ci/tool goreleaser)" check

@@ -1,7 +1,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: [/, /controllerruntime, /cmd/hark, /e2e, /e2e/bench/controllers]
+    directories: [/, /controllerruntime, /cmd/hark, /suites, /suites/bench/controllers]
     schedule: {interval: weekly}
     ignore:
       - dependency-name: github.com/gocampus/hark*

@@ -12,7 +12,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 )
 
-// e2e/conformance compares the rules for schemas with a real server. These tests cover
+// suites/real/conformance compares the rules for schemas with a real server. These tests cover
 // the most common ones, and what only harktest has.
 
 var shelfKind = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Shelf"}

@@ -39,7 +39,7 @@ jobs:
       - uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: ~/.cache/hark/cluster
-          key: cluster-${{ runner.os }}-${{ matrix.stage }}-${{ hashFiles('e2e/cluster/recipe/**', 'e2e/cluster/recipe.go') }}
+          key: cluster-${{ runner.os }}-${{ matrix.stage }}-${{ hashFiles('suites/real/cluster/recipe/**', 'suites/real/cluster/recipe.go') }}
       - run: .ci/run ${{ matrix.stage }}
       - if: failure() && matrix.stage == 'fuzz'
         uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2

@@ -2,7 +2,7 @@ package harkctrl_test
 
 // The oracle judges what the cache has shown in a random run, by comparing it
 // with the server's history. To add a rule, add a function to oracleRules, and
-// a bug that breaks it to suites/mutants.
+// a bug that breaks it to suites/virtual/mutants.
 
 import (
 	"fmt"

@@ -12,7 +12,7 @@ import (
 // loadBalancerSourceRanges, does not belong here even then. A missing row only leaves the
 // server's error to a person.
 //
-// TestRivals in e2e/conformance has a case for each row.
+// TestRivals in suites/real/conformance has a case for each row.
 
 // A rivalRule returns the names of the fields of a map that cannot stay. It may also return
 // names that the configuration sets or that the map lacks, which are ignored.

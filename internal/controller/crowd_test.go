@@ -1,6 +1,6 @@
 package controller_test
 
-// These tests have many watches on one client. controllerruntime/internal/outage
+// These tests have many watches on one client. suites/virtual/outage
 // compares such programs with their peers.
 
 import (

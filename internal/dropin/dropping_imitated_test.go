@@ -11,7 +11,7 @@ import (
 const canDropManagedFields = false
 
 // dropping returns a config whose requests are those of client-go 0.38 with
-// DropManagedFields. suites/mutants needs these tests with the version in go.mod.
+// DropManagedFields. suites/virtual/mutants needs these tests with the version in go.mod.
 func dropping(_ *testing.T, config *rest.Config) *rest.Config {
 	config = rest.CopyConfig(config)
 	config.ContentType = "application/json"

@@ -21,7 +21,7 @@ import (
 // equal the server, and the events of each handler must lead to the store's
 // content. No handler may get an older version of an object.
 //
-// suites/soak checks the same over HTTP, but harktest can repeat only the recent
+// suites/virtual/soak checks the same over HTTP, but harktest can repeat only the recent
 // events of one watch. This server repeats any event of its history, such as the
 // creation of an object that was deleted long ago.
 func TestInformer_makesStoreAndHandlersConvergeUnderFaults(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 )
 
 // withoutAPI are the folders that have only programs and tests.
-var withoutAPI = []string{"cmd", "controllerruntime/example", "examples", "lessons", "suites", "e2e"}
+var withoutAPI = []string{"cmd", "controllerruntime/example", "examples", "lessons", "suites"}
 
 // publicPackages returns the directories of the packages that users can import, in all modules.
 func publicPackages(t *testing.T) []string {

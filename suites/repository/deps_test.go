@@ -67,9 +67,8 @@ var layers = [][]string{
 	// What is built on the library.
 	{"harktest/...", "internal/support/podgen"},
 	{"internal/testing/..."},
-	{"suites/..."},
 	{"cmd/...", "controllerruntime/...", "examples/...", "lessons/..."},
-	{"e2e/..."},
+	{"suites/..."},
 }
 
 // optional are the packages of the library that may have dependencies beyond those

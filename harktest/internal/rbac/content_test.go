@@ -14,7 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/testserver/object"
 )
 
-// e2e/conformance compares the other cases with a real server.
+// suites/real/conformance compares the other cases with a real server.
 func TestNeededForContent_followsWhatHasChanged(t *testing.T) {
 	pending := &certificatesv1.PodCertificateRequest{}
 	pending.Spec.SignerName = "example.com/a"

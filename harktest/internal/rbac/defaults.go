@@ -14,7 +14,7 @@ import (
 // defaultsText has one line for each role that kube-apiserver creates at its start, and
 // for each of its bindings that applies to all ServiceAccounts. To renew it, run
 //
-//	go test ./e2e/conformance -run TestDefaultRoles -rewrite
+//	go test ./suites/real/conformance -run TestDefaultRoles -rewrite
 //
 //go:embed defaults.jsonl
 var defaultsText []byte

@@ -43,7 +43,7 @@ func Seed(t testing.TB) uint64 {
 		seed = rand.Uint64()
 	}
 
-	// suites/mutants finds the seed by this text; see drawnSeed there.
+	// suites/virtual/mutants finds the seed by this text; see drawnSeed there.
 	t.Logf("to repeat: %s", Command(t, seed))
 	return seed
 }

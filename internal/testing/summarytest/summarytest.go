@@ -1,5 +1,5 @@
 // Package summarytest holds the tests that two versions of one controller
-// share: examples/internal/summary on Hark, and e2e/conformance/summary on
+// share: examples/internal/summary on Hark, and suites/real/conformance/summary on
 // controller-runtime. The controller maintains a ConfigMap named "summary",
 // which maps the Services of its namespace to their numbers of ready Pods.
 package summarytest
