@@ -14,7 +14,7 @@ linters:
       - {path: examples/pods, linters: [errcheck]} # its unchecked calls fail only after Run
       - {path: _test\.go, linters: [errcheck]}
       - {path: kube/view\.go, linters: [unused]} # its marker is found by reflection
-      - {path: "harktest/|internal/testserver/", text: "SA1019.*(Endpoints|OrphanDependents)"} # the real server still has them
+      - {path: "harktest/|internal/apiserver/", text: "SA1019.*(Endpoints|OrphanDependents)"} # the real server still has them
 issues:
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/internal/testserver/httpapi"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // This file tests how a controller under Check handles a conflict. Just before

@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-logr/logr"
 
+	"github.com/gocampus/hark/internal/apiserver/service"
 	"github.com/gocampus/hark/internal/support/logs"
-	"github.com/gocampus/hark/internal/testserver/service"
 	"github.com/gocampus/hark/internal/workqueue"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/internal/testserver/fault"
+	"github.com/gocampus/hark/internal/apiserver/fault"
 )
 
 // Fault selects requests and says how they fail. All fields that are set apply

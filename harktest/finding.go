@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // A finding is what Check found wrong at one step of one run (a trial), with

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/testserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/kind"
 )
 
 // Kind describes a custom kind for [Server.Register], which serves it without a

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/gocampus/hark/internal/testserver/object"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/object"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // This file provides direct access: the methods by which a test reads and

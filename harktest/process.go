@@ -18,9 +18,9 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/internal/testserver/direct"
-	"github.com/gocampus/hark/internal/testserver/httpapi"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/direct"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // A process simulates the operating system process of the controller under

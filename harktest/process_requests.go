@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	apiruntime "k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/internal/testserver/httpapi"
-	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/object"
 )
 
 // A sentRequest describes a read or write of the controller under Check. The

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
 	"github.com/gocampus/hark/internal/support/chans"
-	"github.com/gocampus/hark/internal/testserver/httpapi"
 )
 
 // This file injects the two faults that make the cache of a controller under

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gocampus/hark/internal/testserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
 )
 
 // Request describes an HTTP request that the server received. A test gets these

@@ -1,6 +1,6 @@
 package harktest
 
-import "github.com/gocampus/hark/internal/testserver/object"
+import "github.com/gocampus/hark/internal/apiserver/object"
 
 // This file contains the faults that affect the whole server. For those of
 // single requests, see Fault.

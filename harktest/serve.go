@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/gocampus/hark/internal/testserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
 )
 
 // This file connects a Server to net/http. The API itself is implemented by

@@ -14,12 +14,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/version"
 
-	"github.com/gocampus/hark/internal/testserver/fault"
-	"github.com/gocampus/hark/internal/testserver/httpapi"
-	"github.com/gocampus/hark/internal/testserver/kind"
-	"github.com/gocampus/hark/internal/testserver/mvcc"
-	"github.com/gocampus/hark/internal/testserver/object"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/fault"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/mvcc"
+	"github.com/gocampus/hark/internal/apiserver/object"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // Server is a Kubernetes API server in memory. Its methods are safe for

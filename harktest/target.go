@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/gocampus/hark/internal/testserver/kind"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // This file finds the target of an object that a test passes to a method such

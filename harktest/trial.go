@@ -13,7 +13,7 @@ import (
 
 	"github.com/gocampus/hark/harktest/internal/history"
 	"github.com/gocampus/hark/harktest/internal/rbac"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // A trial is one run of a scenario under Check, with the fault that its plan

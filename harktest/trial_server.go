@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/gocampus/hark/harktest/internal/history"
-	"github.com/gocampus/hark/internal/testserver/object"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/object"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // This file sets up the server of a trial, which is one run under Check. Hooks

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/gocampus/hark/internal/apiserver"
 	"github.com/gocampus/hark/internal/apply"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/controller/cached"
@@ -24,7 +25,6 @@ import (
 	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/reads"
-	"github.com/gocampus/hark/internal/testserver"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -33,7 +33,7 @@ import (
 // informers, and static_write.go its writes. See hark.NewCache.
 
 // staticSource provides the kinds of such a Cache. It is an interface so that a
-// program links the test server only if it calls NewStaticCache.
+// program links the API server only if it calls NewStaticCache.
 type staticSource interface {
 	// kindOf returns the kind that c reads with the Go type t.
 	kindOf(c *Cache, t reflect.Type) (*watchedKind, error)
@@ -108,7 +108,7 @@ type staticObjects struct {
 
 	mu      sync.Mutex
 	objects []staticObject
-	server  *testserver.Server // nil until it is needed
+	server  *apiserver.Server // nil until it is needed
 	served  map[schema.GroupVersionKind]*servedKind
 
 	// reconciled holds the objects of all reconciles so far, by their UIDs.

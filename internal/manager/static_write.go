@@ -15,15 +15,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/gocampus/hark/internal/apiserver"
+	serverkind "github.com/gocampus/hark/internal/apiserver/kind"
+	serverobject "github.com/gocampus/hark/internal/apiserver/object"
 	"github.com/gocampus/hark/internal/apply"
 	"github.com/gocampus/hark/internal/controller"
 	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/factory"
-	"github.com/gocampus/hark/internal/testserver"
-	serverkind "github.com/gocampus/hark/internal/testserver/kind"
-	serverobject "github.com/gocampus/hark/internal/testserver/object"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
 )
@@ -257,7 +257,7 @@ func (s *staticObjects) startServer() (err error) {
 	if s.server != nil {
 		return nil
 	}
-	s.server = testserver.New()
+	s.server = apiserver.New()
 	defer func() {
 		if err != nil {
 			s.server = nil // so that the next call fails too
@@ -302,9 +302,9 @@ func (s *staticObjects) writer() (*apply.Client, error) {
 	return apply.NewClient(client)
 }
 
-// A servedKind is a kind whose objects are on the test server.
+// A servedKind is a kind whose objects are on the API server in memory.
 type servedKind struct {
-	server *testserver.Server
+	server *apiserver.Server
 	kind   *serverkind.Kind
 
 	// given has the objects of NewStaticCache, and loaded what the server has first made of

@@ -54,7 +54,7 @@ var layers = [][]string{
 	{"controllerruntime/harkctrl"},
 
 	// The API server behind harktest and hark.NewCache.
-	{"internal/testserver/..."},
+	{"internal/apiserver/..."},
 
 	// The controller.
 	{"internal/election", "internal/controller/keystate", "internal/controller/report"},
@@ -84,9 +84,9 @@ var librariesForSpeed = map[string][]string{
 	"internal/encoding/wire": {"github.com/klauspost/compress/s2"},
 }
 
-// librariesOfTheTestServer are what internal/testserver imports beyond Kubernetes. client-go
+// librariesOfTheAPIServer are what internal/apiserver imports beyond Kubernetes. client-go
 // requires both, and only a program that calls hark.NewCache links the server.
-var librariesOfTheTestServer = []string{"github.com/munnerz/goautoneg", "gopkg.in/evanphx/json-patch.v4"}
+var librariesOfTheAPIServer = []string{"github.com/munnerz/goautoneg", "gopkg.in/evanphx/json-patch.v4"}
 
 // plain are the packages that must not import Kubernetes' libraries, or the
 // standard packages for the network, files and logs.
@@ -140,7 +140,7 @@ func TestImports_followTheLayers(t *testing.T) {
 			case isOwn, strings.HasSuffix(imported, "/protowire"):
 			case dir == "internal/support/logs" && imported == "github.com/go-logr/logr": // client-go links it anyway
 			case slices.Contains(librariesForSpeed[dir], imported):
-			case entry == "internal/testserver/..." && slices.Contains(librariesOfTheTestServer, imported):
+			case entry == "internal/apiserver/..." && slices.Contains(librariesOfTheAPIServer, imported):
 			case slices.Contains(plain, dir) &&
 				(strings.Contains(first, ".") || first == "net" || first == "log" || first == "os"):
 				t.Errorf("%s imports %s, but must stay plain", dir, imported)

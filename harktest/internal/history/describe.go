@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // This file puts the changes of a run into words, for the reports of

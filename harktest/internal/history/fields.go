@@ -10,7 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/apiserver/object"
 )
 
 // fieldValues is the form in which objects are compared: it maps the path of each

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/apiserver/object"
 )
 
 func TestAdd_keepsTheChangesOfAnObjectInOrder(t *testing.T) {

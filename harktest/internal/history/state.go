@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/gocampus/hark/internal/testserver/object"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/object"
+	"github.com/gocampus/hark/internal/apiserver/service"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/testserver/kind"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // This file has the kinds for which the server asks its authorizer a second time, about

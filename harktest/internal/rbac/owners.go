@@ -7,8 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/testserver/kind"
-	"github.com/gocampus/hark/internal/testserver/object"
+	"github.com/gocampus/hark/internal/apiserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/object"
 )
 
 // NeededForOwners returns the permissions that a write needs because of its owner

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/gocampus/hark/internal/testserver/httpapi"
+	"github.com/gocampus/hark/internal/apiserver/httpapi"
 )
 
 // A Permission is what the server asks its authorizer about a request.

@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	apiwatch "k8s.io/apimachinery/pkg/watch"
 
-	"github.com/gocampus/hark/internal/testserver/kind"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/service"
 	"github.com/gocampus/hark/watch"
 )
 

@@ -8,10 +8,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/gocampus/hark/internal/testserver/kind"
-	"github.com/gocampus/hark/internal/testserver/mvcc"
-	"github.com/gocampus/hark/internal/testserver/object"
-	"github.com/gocampus/hark/internal/testserver/service"
+	"github.com/gocampus/hark/internal/apiserver/kind"
+	"github.com/gocampus/hark/internal/apiserver/mvcc"
+	"github.com/gocampus/hark/internal/apiserver/object"
+	"github.com/gocampus/hark/internal/apiserver/service"
 )
 
 // newHookedStory returns a Story that is not running. Its server calls
