@@ -25,8 +25,10 @@ CONTROL_PLANE ?= $$(cd suites/real/cluster && $(GO) run ./cmd/hark-cluster build
 .PHONY: help test test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes bench-tool images snapshot
 
+# This shows the targets of daily work, which are those with two # signs.
 help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-17s%s\n", $$1, $$2 }'
+	@echo "CONTRIBUTING.md has the other targets."
 
 # The tests skip go vet, because make lint runs it.
 test: ## the tests of the library, the tool and controllerruntime, with a few seeds of each long run
@@ -38,7 +40,7 @@ test-all: ## all tests that need no real server or browser, at their full length
 
 # The tag adds the tests of what client-go 0.38 has introduced. The suites that are left out need controller-runtime.
 client-go: CLIENT_GO_TESTS = -short
-client-go: ## the library's short tests and the tool's build with a newer client-go; CLIENT_GO=v0.38.0
+client-go: # the library's short tests and the tool's build with a newer client-go; CLIENT_GO=v0.38.0
 	$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) build ./cmd/hark/... ./examples/...
 	@$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) test -vet=off -tags clientgo38 $(CLIENT_GO_TESTS) \
 		./... ./suites/real/compat $(addprefix ./suites/virtual/,cases generated simulation soak)
@@ -53,7 +55,7 @@ lint: ## gofmt, prettier, go mod tidy, and the linters of code and workflows
 	cd suites/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
 	"$$(.ci/tool actionlint)"
 
-# The concurrent parts of the library and the tool. That leaves out the test server, the suites, lessons and examples,
+# The concurrent parts of the library and the tool. That leaves out the API server in memory, the suites, lessons and examples,
 # and the tool's whole commands.
 CONCURRENT := . ./clientgo ./informer ./kube/... ./observe/... ./replicas ./workqueue ./internal/... ./controllerruntime/harkctrl/... \
 	$(addprefix ./cmd/hark/internal/,cmdutil console engine follow hook process runner subcommand/run)
@@ -66,7 +68,7 @@ RACE_LONG  := ./cmd/hark/internal/root ./harktest ./internal/controller ./intern
 race: ## the tests of the concurrent packages, with the race detector
 	$(TEST_RACE) -short $(CONCURRENT)
 
-race-rest: ## the same for the other packages, and for long tests
+race-rest: # the same for the other packages, and for long tests
 	$(TEST_RACE) $(RACE_LONG)
 	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(CONCURRENT) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) $(SUITES)
 
@@ -83,13 +85,13 @@ parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=
 GENERATED = HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -C suites/virtual/parity/generated -vet=off -count=1 -cpu 1 -timeout 2h
 
 parity-generated: SEEDS = 5000
-parity-generated: ## more generated programs beside controller-runtime; SEEDS=5000 FIRST=1, or SEED=42 TRACE=1 for one
+parity-generated: # more generated programs beside controller-runtime; SEEDS=5000 FIRST=1, or SEED=42 TRACE=1 for one
 	$(GENERATED) -args -seeds $(SEEDS) -first $(or $(FIRST),1) $(if $(TRACE),-trace)
 
-outages: ## programs with many informers through outages, beside their peers; RUN=standby for some
+outages: # programs with many informers through outages, beside their peers; RUN=standby for some
 	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 90m ./suites/virtual/outage -run '(Outages|Sequences)$$/$(RUN)' -args -all
 
-outages-real: ## the same for a leader on clientgo, on a real API server
+outages-real: # the same for a leader on clientgo, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
 		$(GO) test -vet=off -count=1 -v ./suites/virtual/outage -run OutagesOnARealServer
 
@@ -98,55 +100,55 @@ simulate: ## whole controllers under random faults; SEEDS=10000, or SEED=42 for 
 	@HARK_SEED=$(SEED) bin/simulation.test -seeds $(SEEDS)
 
 oracle: SEEDS = 1000
-oracle: ## harkctrl's reads and events against the server's history; SEEDS=1000, or SEED=42 for one
+oracle: # harkctrl's reads and events against the server's history; SEEDS=1000, or SEED=42 for one
 	HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -vet=off -count=1 -timeout 60m ./controllerruntime/harkctrl -run 'TheOracle$$' -args -seeds $(SEEDS)
 
-oracle-real: ## the same for 20 seeds, and three ordinary programs, on a real API server
+oracle-real: # the same for 20 seeds, and three ordinary programs, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" HARK_SEED=$(SEED) \
 		$(GO) test -vet=off -count=1 -timeout 20m -parallel 20 ./controllerruntime/harkctrl -run OnARealServer
 
-soak: ## informers under random faults; SOAK=10m
+soak: # informers under random faults; SOAK=10m
 	$(GO) test ./suites/virtual/soak -count=1 -v -timeout 0 -args -last $(SOAK)
 	$(GO) test ./controllerruntime/harkctrl/internal/scripted -count=1 -run Random -args -seeds 2000
 
-fuzz: ## each fuzz target; FUZZTIME=20s
+fuzz: # each fuzz target; FUZZTIME=20s
 	GO="$(GO)" .ci/fuzz $(FUZZTIME) $(PACKAGES)
 
-mutants: ## plant bugs, and show which tests catch them; BUGS="NAME ..." for some
+mutants: # plant bugs, and show which tests catch them; BUGS="NAME ..." for some
 	$(GO) build -o bin/mutants ./suites/virtual/mutants
 	@bin/mutants $(BUGS)
 
-conformance: ## harktest beside a real API server, which is built when it is first needed
+conformance: # harktest beside a real API server, which is built when it is first needed
 	cd suites/real/conformance && $(GO) test -vet=off -count=1 -timeout 60m ./...
 
-clientgo-real: ## clientgo beside client-go, on a real API server
+clientgo-real: # clientgo beside client-go, on a real API server
 	assets="$(CONTROL_PLANE)" && HARK_COMPAT_SERVERS="$$assets" \
 		$(GO) test -vet=off -count=1 -v -parallel 100 ./suites/real/compat -run TestDropIn
 
-cache-suite: ## controller-runtime's cache tests with harkctrl.NewCache, on a real API server
+cache-suite: # controller-runtime's cache tests with harkctrl.NewCache, on a real API server
 	GO="$(GO)" KUBEBUILDER_ASSETS="$(CONTROL_PLANE)" controllerruntime/upstream.sh
 
-example-envtest: ## controllerruntime/example on a real API server
-	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -vet=off -count=1 ./controllerruntime/example/cmd
+example-envtest: # the two examples of controllerruntime, on a real API server
+	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" $(GO) test -vet=off -count=1 ./controllerruntime/example/cmd ./controllerruntime/production
 
-checkers: ## random faults on a real API server; DURATION=5m, RUN=History|Soak|Shards, SEED=42
+checkers: # random faults on a real API server; DURATION=5m, RUN=History|Soak|Shards, SEED=42
 	cd suites/real/checkers && HARK_SEED=$(SEED) $(GO) test -vet=off -count=1 -v -timeout 0 -run '$(RUN)' . -args -duration $(DURATION)
 
-controllers: ## Kubernetes' own controllers on client-go and on Hark, on a real API server
+controllers: # Kubernetes' own controllers on client-go and on Hark, on a real API server
 	cd suites/bench/controllers && GOWORK=off $(GO) mod tidy -diff
 	cd suites/bench/controllers && GOWORK=off $(GO) test -vet=off -count=1 -v -timeout 60m .
 	$(GO) run ./suites/bench -quick -rows kubernetes
 
-compat: ## Hark beside client-go; installs old servers and proxies; RUN=Real/steady/nginx
+compat: # Hark beside client-go; installs old servers and proxies; RUN=Real/steady/nginx
 	GO="$(GO)" RUN="$(RUN)" suites/real/compat/run.sh
 
-browser: ## the dashboard and the alert rules; needs Chromium, npm and promtool
+browser: # the dashboard and the alert rules; needs Chromium, npm and promtool
 	cd suites/real/browser && $(GO) test -vet=off -count=1 -timeout 20m ./...
 
-recipes: ## follow docs/start/install.md and the tutorial outside the clone
+recipes: # follow docs/start/install.md and the tutorial outside the clone
 	$(LESS_GC) $(GO) test -vet=off -count=1 -timeout 30m ./suites/repository -run TestRecipes -recipes
 
-cross: ## compile for all supported systems, with the flags of a release
+cross: # compile for all supported systems, with the flags of a release
 	@for target in $(TARGETS); do \
 		echo "build $$target"; \
 		GOOS=$${target%/*} GOARCH=$${target#*/} CGO_ENABLED=0 $(LESS_GC) $(GO) build $(BUILD) $(PACKAGES) || exit 1; \
@@ -155,7 +157,7 @@ cross: ## compile for all supported systems, with the flags of a release
 GOVULNCHECK = "$$(.ci/tool govulncheck)"
 
 # go install builds a release of the tool without go.work, so it may get older dependencies than the archives do.
-vuln: ## known vulnerabilities in the dependencies
+vuln: # known vulnerabilities in the dependencies
 	$(GOVULNCHECK) work
 	GOWORK=off $(GOVULNCHECK) -C cmd/hark ./...
 
@@ -169,18 +171,18 @@ bench: ## Hark beside its peers; writes suites/bench/results.md and the tables o
 bench-replicas: # several processes for one controller; writes docs/reference/benchmarks-replicas.md
 	cd suites/bench && $(GO) run ./replicas -doc ../../docs/reference/benchmarks-replicas.md
 
-bench-writes: ## hark.Apply beside CreateOrPatch and an unconditional apply, on a real API server
+bench-writes: # hark.Apply beside CreateOrPatch and an unconditional apply, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
 		$(GO) test -vet=off -timeout 30m ./suites/bench/writes -bench . -benchtime 3x
 
-bench-tool: ## hark watch beside kubectl get --watch, on a real API server; needs kubectl
+bench-tool: # hark watch beside kubectl get --watch, on a real API server; needs kubectl
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
 		$(GO) test -vet=off -timeout 30m ./suites/bench/tool -bench . -benchtime $(ROUNDS)x
 
-images: ## the images of the docs; needs kubectl, Chromium and a font for Chinese
+images: # the images of the docs; needs kubectl, Chromium and a font for Chinese
 	cd suites/real/browser && $(GO) test -count=1 -run LiveOperator -pictures ../../docs/images
 	@bin=$$(mktemp -d) && $(GO) build -o $$bin ./cmd/hark && PATH=$$bin:$$PATH $(GO) run ./suites/repository/cast -o docs/images/hark.svg -- docs/images/hark.sh; status=$$?; rm -r $$bin; exit $$status
 
-snapshot: ## check the configuration of a release, and make a trial one in dist
+snapshot: # check the configuration of a release, and make a trial one in dist
 	"$$(.ci/tool goreleaser)" check
 	"$$(.ci/tool goreleaser)" release --clean --timeout 90m --snapshot
