@@ -1,7 +1,7 @@
 // Command replicas measures how several processes, the replicas of one
 // controller, divide its cache and its work. The objects are divided into shards,
 // each with its own Lease, and a replica reconciles the objects of the shards whose
-// Leases it holds. docs/reference/benchmarks-replicas.md has the results.
+// Leases it holds. results.md has the results.
 //
 // The replicas are real processes. The API server is harktest, unless
 // -kubeconfig names another. The command fails if it sees two processes

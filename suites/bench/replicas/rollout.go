@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 	"syscall"
 
 	"github.com/gocampus/hark/harktest"
@@ -15,9 +14,8 @@ import (
 // DivideCache a replica caches only its own shards, so it has to list when it
 // gains one.
 
-// measureRollouts adds two rows, one with DivideCache and one without. For each
-// number of shards they show "shards: full lists (small lists)"; see
-// listCounts.
+// measureRollouts adds two rows for each number of shards, one with DivideCache
+// and one without. They show the full and the small lists; see listCounts.
 func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) error {
 	c, err := newCluster(pods)
 	if err != nil {
@@ -31,7 +29,6 @@ func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) er
 			mode = "with `DivideCache`"
 		}
 
-		var results []string
 		for _, n := range shards {
 			lists, err := b.rollOut(ctx, c, job{Shards: n, Divide: divide})
 			if err != nil {
@@ -40,10 +37,9 @@ func (b *bench) measureRollouts(ctx context.Context, pods int, shards ...int) er
 
 			// Only pods count. The other kind is so small that listing it is
 			// quicker than proving that its cache is current.
-			full := lists.full["pods"]
-			results = append(results, fmt.Sprintf("%d: %d (%d)", n, full, lists.small["pods"]))
+			b.addRow(fmt.Sprintf("lists of a rollout %s, `Shards: %d`", mode, n),
+				"%d full and %d small", lists.full["pods"], lists.small["pods"])
 		}
-		b.addRow("lists of a rollout "+mode+", by shards", "%s", strings.Join(results, "; "))
 	}
 	return nil
 }
