@@ -1,6 +1,6 @@
 // Command bench compares the CPU time and memory of Hark with those of
-// client-go and controller-runtime. results.md has the results, and
-// docs/reference/benchmarks.md says how they are measured.
+// client-go and controller-runtime. results.md has the results, and README.md
+// says how they are measured.
 //
 // Run it within Hark's repository. It prints each result, which is called a
 // row, as one line on standard output, and its progress on standard error.

@@ -37,8 +37,7 @@ const machine = "machine"
 var documents = map[string]string{
 	"README.md":                     "readme.tmpl",
 	"README.zh.md":                  "readme.zh.tmpl",
-	"docs/reference/performance.md": "habits.tmpl",
-	"docs/reference/benchmarks.md":  "benchmarks.tmpl",
+	"docs/reference/performance.md": "performance.tmpl",
 }
 
 // expand puts the published results into a template. It shows a dash for a row that
