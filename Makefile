@@ -168,8 +168,8 @@ bench: ## Hark beside its peers; writes suites/bench/results.md and the tables o
 	$(GO) run ./suites/bench readme .
 	$(GO) run ./suites/bench/chart
 
-bench-replicas: # several processes for one controller; writes docs/reference/benchmarks-replicas.md
-	cd suites/bench && $(GO) run ./replicas -doc ../../docs/reference/benchmarks-replicas.md
+bench-replicas: # several processes for one controller; writes suites/bench/replicas/results.md
+	cd suites/bench && $(GO) run ./replicas -doc replicas/results.md
 
 bench-writes: # hark.Apply beside CreateOrPatch and an unconditional apply, on a real API server
 	assets="$(CONTROL_PLANE)" && KUBEBUILDER_ASSETS="$$assets" \
