@@ -65,12 +65,23 @@ before their Deployment.
 
 An argument can have its own name, namespaces (or ALL), label and field selector:
 TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL], as in "pods:l=app=web secrets/tls:n=infra".
+These override -n, -A, --namespace-selector, -l and --field-selector for that argument,
+and -l does not apply to an argument that names one object. If any argument has this form,
+write pods/web instead of "pods web". Two arguments of the same type must not overlap.
+Each has its own watch, so an object that moves from one to the other is printed as
+Deleted and Added, in either order.
+
+When a namespace starts to match --namespace-selector, its objects are printed as Added,
+even with --watch-only. When it stops matching, or hark lacks permission in it, hark says
+so on stderr, and does not print its objects as Deleted.
 
 TYPE is written as for kubectl: pods, po, deploy, deployments.v1.apps. An unknown type
 is an error. With --wait, or if TYPE contains its group (widgets.example.com), hark
 waits for the type. It also waits for a NAME that does not exist, and for permissions.
 With --no-wait these are errors. The values and annotations of Secrets are redacted.
-Objects have no managedFields, unless --show-managed-fields is given.`,
+Objects have no managedFields, unless --show-managed-fields is given.
+
+If the time of --for runs out before hark has listed all objects, the exit code is 1.`,
 		`实时显示对象发生的变化。
 
 已有的对象先以 Added 列出，加 --watch-only 则不列出。连接断开后会一直重连，并补上
@@ -90,11 +101,21 @@ Objects have no managedFields, unless --show-managed-fields is given.`,
 
 每个参数可以单独指定名称、命名空间（ALL 表示全部）、标签选择器和字段选择器：
 TYPE[/NAME][:n=NS,...][:l=SEL][:f=SEL]，例如 "pods:l=app=web secrets/tls:n=infra"。
+这些后缀只对该参数生效，并覆盖 -n、-A、--namespace-selector、-l 和 --field-selector；
+指名单个对象的参数不受 -l 影响。只要有一个参数用了这种写法，就要写 pods/web，而不能写
+"pods web"。同一类型的两个参数不能有重叠。每个参数分别监听，所以从一个参数的范围移到
+另一个的对象会显示为 Deleted 和 Added，先后不定。
+
+命名空间开始匹配 --namespace-selector 时，其中的对象会以 Added 显示，即使加了
+--watch-only。命名空间不再匹配，或 hark 在其中没有权限时，hark 会在 stderr 上说明，
+不会把其中的对象显示为 Deleted。
 
 类型的写法与 kubectl 相同：pods、po、deploy、deployments.v1.apps。API server
 上没有的类型会报错；但写全组名（widgets.example.com）或加上 --wait 时，会一直等到它出现。
 NAME 还不存在或没有权限时也会等待；在脚本中可用 --no-wait，让这些情况立即报错。
-Secret 的值和注解一律隐去；对象中不含 managedFields，除非加上 --show-managed-fields。`)
+Secret 的值和注解一律隐去；对象中不含 managedFields，除非加上 --show-managed-fields。
+
+如果 --for 的时间已到，而 hark 还没有列出全部对象，退出码为 1。`)
 
 	WatchExamples = message(`# Pods of the current namespace
 {command} watch pods

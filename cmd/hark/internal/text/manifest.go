@@ -15,22 +15,54 @@ includes a service account with the permissions that hark needs for these types,
 for the leader election, and from Kubernetes 1.27 on a disruption budget.
 
 The image must have hark in its PATH, and CMD unless --script ships it.
-The root file system is read-only, so CMD must write its files to /tmp.
+The files of --script are mounted as the read-only working directory of CMD, and may have
+128 KiB in total. The root file system is read-only too, so CMD must write its files to
+/tmp, which is also HOME. The pods run as user 65532, and meet the Pod Security Standard
+"restricted".
+
 Those flags of "hark run" that are listed below are passed on. The others do not suit a
 Deployment, such as --once, or are set by the manifest, such as --leader-elect.
 The namespace is that of --namespace or the context. hark asks the cluster for the types.
-Name the permissions that CMD itself needs with --allow. Give it a credential with
---from or --mount: the manifest names the Secret, and never contains its values.`,
+
+Name the permissions that CMD itself needs with --allow, in the form
+VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE]. By default they apply to the watched
+namespaces. If you grant create for a single object, CMD must create it with server-side
+apply. TYPE can also be signers, users, groups, uids or userextras, as in
+approve=signers/example.com/my-signer or impersonate=users/ann.
+
+With --namespace-selector, the manifest has a RoleBinding for each namespace that matches
+now. In a namespace that matches later, hark waits until you apply a new manifest, or create
+the binding with the command at the top of the old one. A namespace that stops matching
+keeps its binding until you delete it.
+
+Give CMD a credential with --from or --mount: the manifest names the Secret, and never
+contains its values. The Secret must be in the namespace of the pods. If it changes, run
+"kubectl rollout restart" to update the variables of --from.`,
 		`输出一个 Deployment 的清单，它在集群中运行 "hark run TYPE -- CMD"。清单还包括：
 service account 和 hark 处理这些类型所需的权限、选主用的 Lease，以及
 PodDisruptionBudget（Kubernetes 1.27 及以上）。
 
 镜像的 PATH 中必须有 hark。CMD 可以放在镜像里，也可以用 --script 随清单发布。
-根文件系统是只读的，CMD 要写文件请用 /tmp。
+--script 的文件会挂载为 CMD 的只读工作目录，总大小不能超过 128 KiB。根文件系统也是
+只读的，CMD 要写文件请用 /tmp，它同时也是 HOME。Pod 以用户 65532 运行，符合 Pod 安全
+标准中的 "restricted" 级别。
+
 下面列出的 "hark run" 选项会原样传入 Pod。其余选项要么不适用于 Deployment（如 --once），
 要么已由清单设置（如 --leader-elect）。
-命名空间由 --namespace 或 context 决定。资源类型从集群中查询。CMD 需要的权限用 --allow 指定。
-凭据用 --from 或 --mount 传给 CMD：清单里只有 Secret 的名字，没有它的内容。`)
+命名空间由 --namespace 或 context 决定。资源类型从集群中查询。
+
+CMD 需要的权限用 --allow 指定，格式为 VERBS=TYPE[/NAME][:n=NAMESPACES][:sub=SUBRESOURCE]，
+默认作用于所监听的命名空间。如果只对单个对象授予 create，CMD 必须用 server-side apply
+创建它。TYPE 也可以是 signers、users、groups、uids 或 userextras，例如
+approve=signers/example.com/my-signer 或 impersonate=users/ann。
+
+使用 --namespace-selector 时，清单为当前匹配的每个命名空间生成一个 RoleBinding。对于
+之后才匹配的命名空间，hark 会一直等待，直到你应用新的清单，或用旧清单开头的命令创建
+绑定。不再匹配的命名空间会保留它的绑定，需要你自己删除。
+
+凭据用 --from 或 --mount 传给 CMD：清单里只有 Secret 的名字，没有它的内容。Secret 必须
+位于 Pod 所在的命名空间。Secret 变化后，请运行 "kubectl rollout restart" 来更新
+--from 设置的环境变量。`)
 
 	ManifestExamples = message(`# Two replicas: one works, the other stands by
 {command} manifest deployments --image example.com/sync:1 -- ./sync.sh | kubectl apply -f -

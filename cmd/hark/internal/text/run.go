@@ -37,6 +37,21 @@ namespaces, such a program has no default namespace, and must name one in each c
 hark misses a deletion that happens while no process works. With --finalizer, the object
 stays until the program has handled its DELETED. Leaving the selectors is no deletion.
 
+In --when, object is null for a deletion, and old is null for a creation. If the
+expression fails, hark skips the change. It also fails if it takes more than half a
+second, or builds more than 64 MiB of strings and lists.
+
+With --once, hark ends when each existing object is done or parked. Exit code 75 and runs
+that would have to wait then count toward --max-tries. requeueAfter is ignored, but a
+cleanup that asks for it counts as failed. hark fails if the server, a permission, a type
+or a named object is missing, unless you pass --wait.
+
+With --state, parked objects stay parked after a restart. Failed and interrupted runs of
+existing objects are repeated as ADDED, regardless of --on and --when. The file belongs to
+one cluster and one selection of objects. hark replaces it on each save, so in a container,
+mount its directory. It does not record related objects, so pass --retry-parked if you
+have changed one while hark was not running.
+
 A run fails if it leaves a child process that hark has to end. After the first Ctrl+C,
 and at the end of --once, hark prints a summary. The exit code is 0 if all objects are
 done, otherwise 1.`,
@@ -62,6 +77,18 @@ HARK_RESULT。应答须带上请求的 id：{"id":"…"} 表示完成，{"id":"�
 
 没有进程在工作时发生的删除会被漏掉。加 --finalizer 后，对象会保留到程序处理完它的
 DELETED 为止。对象不再匹配选择器不算删除。
+
+在 --when 中，删除时 object 为 null，创建时 old 为 null。表达式求值失败时，hark 会跳过
+这次变化。求值超过半秒，或生成的字符串和列表超过 64 MiB，也算失败。
+
+加 --once 时，每个已有对象都完成或被搁置后，hark 就结束。此时退出码 75 和需要等待的运行
+都计入 --max-tries。requeueAfter 会被忽略，但清理返回它则算作失败。API server、权限、
+类型或指名的对象缺失时，hark 会报错退出，除非加了 --wait。
+
+加 --state 后，被搁置的对象在重启后仍保持搁置。对于仍然存在的对象，失败或被中断的运行
+会以 ADDED 重做，不受 --on 和 --when 限制。一个文件只对应一个集群和一种对象选择方式。
+hark 每次保存都会替换该文件，所以在容器中请挂载它所在的目录。文件不记录关联对象：如果在
+hark 未运行时修改过关联对象，请加 --retry-parked。
 
 程序退出后如果还留有子进程，hark 会终止它们，本次运行算作失败。第一次按 Ctrl+C 后，
 或 --once 完成时，输出汇总；全部对象都已完成则退出码为 0，否则为 1。`)
