@@ -53,7 +53,7 @@ func (m *merger) merge(path fieldpath.Path, live, given any) any {
 
 	switch given := given.(type) {
 	case map[string]any:
-		if live, isMap := live.(map[string]any); isMap && !m.isSelector(path) {
+		if live, isMap := live.(map[string]any); isMap && (len(given) == 0 || !m.isAtomic(path)) {
 			return m.mergeMaps(path, live, given)
 		}
 	case []any:
@@ -64,10 +64,23 @@ func (m *merger) merge(path fieldpath.Path, live, given any) any {
 	return given
 }
 
-// isSelector reports whether a map is known to be atomic. A selector with both the old and the
-// new labels would select nothing until the apply.
-func (m *merger) isSelector(path fieldpath.Path) bool {
-	return rulesByKind[m.kind] != nil && strings.HasSuffix(strings.ToLower(lastName(path)), "selector")
+// isAtomic reports whether an apply replaces a map as a whole. With both its old and its new
+// fields it would be invalid, or be something that nobody has asked for.
+//
+// Nobody owns a part of such a map. But that is also true of one that was written empty, and
+// that a webhook has filled, which is common in the metadata and in built-in kinds. There, only
+// selectors and references count.
+func (m *merger) isAtomic(path fieldpath.Path) bool {
+	hasOwnedParts := !setBelow(m.own, path).Empty() || !setBelow(m.others, path).Empty()
+	if hasOwnedParts || path[0].Equals(metadataElement) {
+		return false
+	}
+
+	if rulesByKind[m.kind] != nil {
+		name := strings.ToLower(lastName(path))
+		return strings.HasSuffix(name, "selector") || strings.HasSuffix(name, "ref")
+	}
+	return m.own.Has(path) || m.others.Has(path)
 }
 
 // withoutDropped returns what stays of a value that the configuration lacks, or absent.

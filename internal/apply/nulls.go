@@ -132,6 +132,39 @@ func (w *write) dryRunConfig(ctx context.Context) (*wire.Object, error) {
 	return w.dryRun().replace(ctx, w.child, values)
 }
 
+// replaceUnwantedNulls follows an apply. If that has removed the last part of a map or a list,
+// the server has put a null in its place, and stores that wherever the CRD allows it. The next
+// apply writes the empty value.
+func (w *write) replaceUnwantedNulls(ctx context.Context) error {
+	if isBuiltInKind(w.kind.GVK) {
+		return nil
+	}
+
+	empty := sets.New[pattern]()
+	addEmptyValues(empty, "", w.config.fields)
+	if len(empty) == 0 || len(w.nullsIn(w.child).Intersection(empty)) == 0 {
+		return nil
+	}
+	return w.applyFields(ctx, w.config.fields)
+}
+
+// addEmptyValues adds the empty maps and lists in a tree. prefix is the pattern of the tree,
+// followed by a dot.
+func addEmptyValues(empty sets.Set[pattern], prefix pattern, tree any) {
+	fields, isMap := tree.(map[string]any)
+	for name, field := range fields {
+		addEmptyValues(empty, prefix+pattern(name)+".", field)
+	}
+	items, isList := tree.([]any)
+	for _, item := range items {
+		addEmptyValues(empty, prefix+"*.", item)
+	}
+
+	if (isMap || isList) && len(fields)+len(items) == 0 {
+		empty.Insert(prefix[:len(prefix)-1])
+	}
+}
+
 // nullsIn returns the nullPatterns of a state of the child, or none if it cannot be decoded.
 func (w *write) nullsIn(child *wire.Object) sets.Set[pattern] {
 	fields, _ := fieldsAs(w.kind, child, unstructuredType)

@@ -112,7 +112,7 @@ func (w *write) suspectsOf(causes []pattern, owners *fieldOwners) []string {
 	}
 	isBeside := func(path fieldpath.Path) bool {
 		for n := range path {
-			if slices.Contains(around, patternOf(path[:n])) && hasPartOf(owners.own, path[:n]) {
+			if slices.Contains(around, patternOf(path[:n])) && hasPartOf(owners.own, innermostItem(path[:n])) {
 				return true
 			}
 		}
@@ -137,6 +137,15 @@ func (w *write) suspectsOf(causes []pattern, owners *fieldOwners) []string {
 		}
 	}
 	return append(inside, beside...)
+}
+
+// innermostItem returns the beginning of a path up to its last item of a list. It is empty if
+// there is none.
+func innermostItem(path fieldpath.Path) fieldpath.Path {
+	for len(path) > 0 && !isItem(path) {
+		path = path[:len(path)-1]
+	}
+	return path
 }
 
 // findFields returns the values of a set that match. An item of a list that matches stands for

@@ -39,3 +39,13 @@ func testEmptying(t *testing.T, s *server) {
 		})
 	}
 }
+
+func TestApply_storesNoNullInPlaceOfAnEmptiedMap(t *testing.T) {
+	const properties = "spec: {type: object, x-kubernetes-preserve-unknown-fields: true}"
+	o := newCustomHousehold(t, realConfig(t), properties).onHark()
+	o.write("spec: {values: {a: {b: 1}}}")
+
+	o.write("spec: {values: {a: {}}}")
+	o.want("{.spec}", `{"values":{"a":{}}}`)
+	o.wantSettled("spec: {values: {a: {}}}")
+}

@@ -108,6 +108,11 @@ var guardCases = []guardCase{{
 	after: workload("", "", "resources: {requests: {cpu: 3}}"),
 	named: `resources.limits.cpu by "admin"`,
 }, {
+	name: "a limit below our first request", kind: "apps/v1 Deployment", before: workload("", "", ""),
+	edit:  "[{op: add, path: " + inContainer + "/resources/limits, value: {cpu: 2}}]",
+	after: workload("", "", "resources: {requests: {cpu: 3}}"),
+	named: `resources.limits.cpu by "admin"`,
+}, {
 	name: "a limit beside a rival", kind: "apps/v1 Deployment", before: workload("", "", "resources: {requests: {cpu: 1}}"),
 	edit:  "[{op: add, path: " + inContainer + "/resources/limits, value: {cpu: 2}}]",
 	after: workload("strategy: {type: Recreate}", "", "resources: {requests: {cpu: 3}}"),
