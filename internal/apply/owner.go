@@ -66,11 +66,19 @@ func (o Owner) otherReferences(child *metav1.PartialObjectMetadata) []metav1.Own
 // waitsForChildren reports whether the owner is being deleted in the foreground. That
 // phase ends when its children are gone, even if other finalizers still hold it.
 func (o Owner) waitsForChildren() bool {
-	if !o.Object.Deleting() || o.IsDetached {
-		return false
-	}
+	return o.Object.Deleting() && !o.IsDetached && o.hasFinalizer(metav1.FinalizerDeleteDependents)
+}
+
+// LeavesChildren reports whether the owner is being deleted, and its children must not be
+// pruned. Those with a reference are up to the garbage collector. Detached ones stay if the
+// deletion is known to orphan them.
+func (o Owner) LeavesChildren() bool {
+	return o.Object.Deleting() && (!o.IsDetached || o.hasFinalizer(metav1.FinalizerOrphanDependents))
+}
+
+func (o Owner) hasFinalizer(name string) bool {
 	owner, err := codec.As[metav1.PartialObjectMetadata](o.Object)
-	return err == nil && slices.Contains(owner.Finalizers, metav1.FinalizerDeleteDependents)
+	return err == nil && slices.Contains(owner.Finalizers, name)
 }
 
 // fetchOwner returns the server's state of an owner. It is nil if the owner is gone,

@@ -249,6 +249,53 @@ func TestPrune_deletesNothingAfterARefusedRead(t *testing.T) {
 	}
 }
 
+func TestPrune_deletesNothingAfterAnObjectCouldNotBeDecoded(t *testing.T) {
+	testFamily(t, func(f *family) {
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "web")))
+		rig.Must(f.t, f.Register(harktest.Kind{GroupVersionKind: rig.WidgetGVK}))
+		widget := rig.NewWidget("web", "no number")
+		rig.Must(f.t, f.Create(f.t.Context(), widget))
+		f.options.Watches = append(f.options.Watches, hark.Reads[rig.Widget]().OfKind(rig.WidgetGVK))
+
+		// The program keeps a Secret for each Widget that it gets.
+		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			var keep []string
+			widgets, _ := hark.List[rig.Widget](ctx, c)
+			for _, widget := range widgets {
+				keep = append(keep, widget.Name)
+			}
+			return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), keep...)
+		})
+		f.start()
+		f.wantSecrets("web")
+
+		rig.Must(f.t, f.Delete(f.t.Context(), widget))
+		rig.Settle(time.Minute)
+		f.wantSecrets()
+	})
+}
+
+func TestPrune_leavesTheDetachedChildrenOfAnOwnerThatOrphansThem(t *testing.T) {
+	for finalizer, want := range map[string][]string{"a.io/a": nil, metav1.FinalizerOrphanDependents: {"a"}} {
+		testFamily(t, func(f *family) {
+			f.options.Watches[0] = f.options.Watches[0].Detached()
+			f.options.Finalizer = hark.Finalizer[corev1.ConfigMap]{
+				Name: "example.com/children",
+				Cleanup: func(ctx context.Context, c *hark.Cache, _ hark.Key, parent *corev1.ConfigMap) (hark.Result, error) {
+					return hark.Result{}, hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent))
+				},
+			}
+			f.start()
+			f.change(f.parent, func() { f.parent.Finalizers = append(f.parent.Finalizers, finalizer) })
+			f.wantSecrets("a")
+
+			rig.Must(f.t, f.Delete(f.t.Context(), f.parent))
+			rig.Settle(time.Minute)
+			f.wantSecrets(want...)
+		})
+	}
+}
+
 func TestPrune_sparesAChildThatHasAppearedSinceTheList(t *testing.T) {
 	testFamily(t, func(f *family) {
 		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {

@@ -16,7 +16,7 @@ type Refusals struct {
 	mu     sync.Mutex
 	newest *watch.NotYetError // the one whose cause began last
 
-	failedFetch error // the last one
+	failure error // the last argument of NoteFailure
 }
 
 type refusalsKey struct{}
@@ -58,23 +58,24 @@ func (r *Refusals) Newest() *watch.NotYetError {
 	return r.newest
 }
 
-// NoteFailedFetch records the error of a read whose request has failed. It does nothing if
-// r is nil.
-func (r *Refusals) NoteFailedFetch(err error) {
+// NoteFailure records the error of a read that has not returned all that it should, although
+// the cache is current. Its request may have failed, or an object may be unreadable. It does
+// nothing if r is nil.
+func (r *Refusals) NoteFailure(err error) {
 	if r == nil {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.failedFetch = err
+	r.failure = err
 }
 
-// Unanswered returns the error of a read that was refused or whose request has failed, or nil.
+// Unanswered returns the error of a read that was refused or has failed, or nil.
 func (r *Refusals) Unanswered() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.newest != nil {
 		return r.newest
 	}
-	return r.failedFetch
+	return r.failure
 }

@@ -37,8 +37,7 @@ func (c *Cache) prune(ctx context.Context, q Query, kept sets.Set[string]) error
 		return errors.New("the selector is nil or empty: to select all children, pass hark.ControlledBy(owner)")
 	}
 
-	// It is up to the garbage collector whether such children outlive their owner.
-	if owner.Object.Deleting() && !owner.IsDetached {
+	if owner.LeavesChildren() {
 		return nil
 	}
 
