@@ -20,7 +20,7 @@ import (
 // of settings such as key=value, and passwords in URLs. They may be escaped for
 // Go, JSON, URLs, HTML or a shell.
 //
-// The result has no color codes. They are removed before the search, because one
+// The result has no color codes or NULs. They are removed before the search, because one
 // within a value, as grep prints it, would keep the value from being found.
 //
 // Call Text before truncating a text, because the remainder of a value that was

@@ -161,6 +161,7 @@ func TestText_findsAValueDespiteColorCodes(t *testing.T) {
 		"tput: open\x1b[1m!\x1b[m\x0fsesame":                     "tput: REDACTED",
 		"URL: open\x1b[1m%21\x1b[msesame":                        "URL: REDACTED",
 		"\x1b]8;;https://u:open!sesame@host\x1b\\link\x1b]8;;\a": "link",
+		"UTF-16: o\x00p\x00e\x00n\x00!\x00s\x00e\x00same\x00":    "UTF-16: REDACTED",
 		"raw: bin\x1b[mary\x0fkey":                               "raw: REDACTED",
 		`quoted: bin\x1b[mary\x0fkey`:                            "quoted: REDACTED",
 	} {
