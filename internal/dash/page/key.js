@@ -175,7 +175,7 @@ function explain(k, controller, mayRequeue) {
     case 'unreconciled':
       return t('isUnreconciled');
     case 'outdated':
-      return t('isOutdated');
+      return t(controller.state === 'stopping' ? 'hasChanged' : 'isOutdated');
     case 'elsewhere':
       return t(k.holder ? 'isElsewhere' : 'isVacant', k);
     case 'abandoned':

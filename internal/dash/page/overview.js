@@ -217,9 +217,9 @@ function explain(alert, state) {
       if (alert.key) return { heading: t('lacksOne', values), why: t('lacksWhy'), to: keyPage };
       return { heading: t('lacksMany', values), why: t('lacksSuchAs', values), to: keysIn(code) };
     case 'stopping': {
-      const { running = 0, unfinished = 0, unreconciled = 0 } = affected[0].keys;
-      const why = t('stoppingWhy', { running, undone: unfinished + unreconciled });
-      const to = keysIn('running,unfinished,unreconciled');
+      const { running = 0, unfinished = 0, unreconciled = 0, outdated = 0 } = affected[0].keys;
+      const why = t('stoppingWhy', { running, undone: unfinished + unreconciled + outdated });
+      const to = keysIn('running,unfinished,unreconciled,outdated');
       return { heading: t('stopping.heading', values), why, to };
     }
     case 'dry-run':

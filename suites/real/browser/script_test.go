@@ -218,6 +218,17 @@ func TestScript_needsAttentionIfItsFilterFails(t *testing.T) {
 	p.says("header nav", "Keys 1")
 }
 
+func TestScript_needsAttentionIfItsFilterFailsForADeletion(t *testing.T) {
+	web := &corev1.ConfigMap{Namespace: "default", Name: "web"}
+	p, server := runScript(t, `configmaps --on delete --when int(object.data.size)>1`, "true", web)
+	p.says("main", "Nothing needs attention")
+
+	rig.Must(t, server.Delete(t.Context(), web))
+	p.says(".alerts", "--when has failed for default/web")
+	p.click(".alerts a")
+	p.says(".answer", "Not reconciled: --when has failed")
+}
+
 func TestScript_showsNoSecretInTheErrorOfItsFilter(t *testing.T) {
 	secret := &corev1.Secret{Name: "db", Data: map[string][]byte{"password": []byte("correct-horse")}}
 	p, _ := runScript(t, `secrets --when object.metadata[object.data.password]==1`, "true", secret)

@@ -175,6 +175,7 @@ func (v observedEngine) Keys() []telemetry.KeyStatus {
 	}
 
 	keys = v.appendAbandoned(keys, listed)
+	keys = v.appendUnjudgedRemovals(keys, listed)
 	return v.appendFiltered(keys, listed)
 }
 
@@ -200,6 +201,22 @@ func (v observedEngine) appendAbandoned(
 	return keys
 }
 
+// appendUnjudgedRemovals is like appendAbandoned, for the deletions for which --when has failed.
+func (v observedEngine) appendUnjudgedRemovals(
+	keys []telemetry.KeyStatus, listed map[watch.Key]bool,
+) []telemetry.KeyStatus {
+	for _, r := range slices.Backward(v.engine.unjudgedRemovals) {
+		box := v.engine.mailboxes.At(r.key)
+		existsAgain := box != nil && box.present != nil
+		needsEntry := r.key.Resource == v.resource && !listed[r.key.Key] && !existsAgain
+		if needsEntry && time.Since(r.failure.time) < abandonedShownFor {
+			listed[r.key.Key] = true
+			keys = append(keys, r.failure.status(r.key.Key))
+		}
+	}
+	return keys
+}
+
 // appendFiltered appends the objects of which no change passed --on and --when, and
 // those for which --when has failed. It skips the keys in listed. The caller holds
 // Engine.mu.
@@ -214,12 +231,7 @@ func (v observedEngine) appendFiltered(
 
 		switch failure := box.present.whenFailure; {
 		case failure != nil:
-			keys = append(keys, telemetry.KeyStatus{
-				Key:   k.Key,
-				State: telemetry.FilterFailed,
-				Since: failure.time,
-				Error: failure.text,
-			})
+			keys = append(keys, failure.status(k.Key))
 		case !box.present.selected:
 			keys = append(keys, telemetry.KeyStatus{Key: k.Key, State: telemetry.Skipped})
 		}
