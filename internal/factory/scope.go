@@ -106,6 +106,19 @@ func (r Rule) currentNames() (names []string, isNamed bool) {
 	return r.Names.List(), r.Names != Names{}
 }
 
+// NamespaceSet returns the set that limits an informer with the rule, or nil for
+// all namespaces. It ignores Shards. For Names or a Selector each call returns a
+// new set, and that of a Selector is unknown until the caller fills it.
+func (r Rule) NamespaceSet() *scope.NamespaceSet {
+	switch {
+	case r.Names != Names{}:
+		return scope.NamedNamespaces(r.Names.List())
+	case r.Selector != "":
+		return scope.NewNamespaceSet("with " + r.Selector)
+	}
+	return r.Set
+}
+
 // sharedScope is the scope of one Rule, shared by all informers with that rule.
 // If the rule has a selector, a goroutine keeps the scope up to date with the
 // Namespaces that match. It runs from the first Start of any of these informers
@@ -138,12 +151,8 @@ func (f *Factory) acquireScope(r Rule) *sharedScope {
 
 // newScope returns a scope without users. The caller holds mu.
 func (f *Factory) newScope(r Rule) *sharedScope {
-	s := &sharedScope{Namespaces: r.Set, Shards: r.Shards}
-	switch {
-	case r.Names != Names{}:
-		s.Namespaces = scope.NamedNamespaces(r.Names.List())
-	case r.Selector != "":
-		s.Namespaces = scope.NewNamespaceSet("with " + r.Selector)
+	s := &sharedScope{Namespaces: r.NamespaceSet(), Shards: r.Shards}
+	if r.Selector != "" {
 		options := listwatch.NamespaceOptions(r.Selector)
 		s.selected = f.acquire(identityOf(listwatch.NamespaceKind, options, Rule{}))
 	}

@@ -2,11 +2,10 @@ package follow
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/gocampus/hark/cmd/hark/internal/text"
+	"github.com/gocampus/hark/internal/factory"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/scope"
@@ -36,7 +35,8 @@ type ScopeOptions struct {
 // Scopes holds the sets of namespaces that a command's informers are limited
 // to. A set is either a fixed list of names, or the namespaces that currently
 // match --namespace-selector. To keep the latter up to date, Scopes runs an
-// informer for Namespaces.
+// informer for Namespaces. Unlike that of a factory.Factory, it is a stream, so
+// that it reports failures and gives up as the command's other watches do.
 type Scopes struct {
 	options ScopeOptions
 
@@ -47,8 +47,8 @@ type Scopes struct {
 	// without a selector.
 	namespaces *stream
 
-	mu    sync.Mutex                     // guards named
-	named map[string]*scope.NamespaceSet // the results of internSet, by sorted names
+	mu    sync.Mutex                            // guards named
+	named map[factory.Names]*scope.NamespaceSet // the results of internSet
 }
 
 // NewScopes returns the scopes of a command. It is not known which namespaces
@@ -58,7 +58,7 @@ type Scopes struct {
 // connects, reports failures and gives up as o says, but its events are not
 // passed to o.Out or o.Handle.
 func NewScopes(o Options, scopeOptions ScopeOptions) *Scopes {
-	s := &Scopes{options: scopeOptions, named: map[string]*scope.NamespaceSet{}}
+	s := &Scopes{options: scopeOptions, named: map[factory.Names]*scope.NamespaceSet{}}
 	if scopeOptions.Selector == "" {
 		return s
 	}
@@ -67,7 +67,7 @@ func NewScopes(o Options, scopeOptions ScopeOptions) *Scopes {
 	options.AllowStale = o.AllowStale
 	source := listwatch.New(o.Client, listwatch.NamespaceKind, options)
 	s.namespaces = New(o).newStream(source, scope.Scope{})
-	s.selected = scope.NewNamespaceSet("with " + scopeOptions.Selector)
+	s.selected = factory.Rule{Selector: scopeOptions.Selector}.NamespaceSet()
 	return s
 }
 
@@ -90,7 +90,7 @@ func (s *Scopes) scopeOf(rule ScopeRule, names []string) scope.Scope {
 	}
 	switch {
 	case len(names) > 0:
-		result.Namespaces = s.internSet(names)
+		result.Namespaces = s.internSet(factory.NamesOf(names...))
 	case rule.BySelector:
 		result.Namespaces = s.selected
 	}
@@ -100,15 +100,14 @@ func (s *Scopes) scopeOf(rule ScopeRule, names []string) scope.Scope {
 // internSet returns the set of the named namespaces, and creates it on first
 // use. The same names always yield the same pointer, so that "hark run" can
 // tell which informers share a scope.
-func (s *Scopes) internSet(names []string) *scope.NamespaceSet {
+func (s *Scopes) internSet(names factory.Names) *scope.NamespaceSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	id := strings.Join(slices.Sorted(slices.Values(names)), ",")
-	if s.named[id] == nil {
-		s.named[id] = scope.NamedNamespaces(names)
+	if s.named[names] == nil {
+		s.named[names] = factory.Rule{Names: names}.NamespaceSet()
 	}
-	return s.named[id]
+	return s.named[names]
 }
 
 // Run keeps the scopes up to date until ctx ends, and returns its cause. It
