@@ -7,7 +7,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	corev1apply "k8s.io/client-go/applyconfigurations/core/v1"
-	metav1apply "k8s.io/client-go/applyconfigurations/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 )
@@ -52,11 +51,7 @@ var appliedChildren = scenario{
 	name:    "applied-children",
 	watches: []watch{owns[corev1.ConfigMap]()},
 	reconcile: func(ctx context.Context, c client.Client, task *Task) (time.Duration, error) {
-		owner := metav1apply.OwnerReference().
-			WithAPIVersion(taskKind.GroupVersion().String()).
-			WithKind(taskKind.Kind).
-			WithName(task.Name).WithUID(task.UID).WithController(true)
-		child := corev1apply.ConfigMap(task.Name, task.Namespace).WithOwnerReferences(owner).
+		child := corev1apply.ConfigMap(task.Name, task.Namespace).WithOwnerReferences(task.ControllerRef()).
 			WithData(map[string]string{"value": task.Spec.Value})
 
 		if err := c.Apply(ctx, child, client.FieldOwner("parity")); err != nil {

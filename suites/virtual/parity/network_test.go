@@ -13,8 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gocampus/hark/internal/support/sleep"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 const (
@@ -86,17 +87,12 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 		return next.RoundTrip(r)
 	}
 
-	if err := sleep.For(r.Context(), roundTrip/2+n.skew()); err != nil {
-		return nil, err
-	}
-	response, err := n.send(next, withFixedWatchTimeout(r))
-	canceled := sleep.For(r.Context(), roundTrip/2)
+	back := func() time.Duration { return roundTrip / 2 }
+	response, err := testbed.RoundTrip(r, roundTrip/2+n.skew(), back, func() (*http.Response, error) {
+		return n.send(next, withFixedWatchTimeout(r))
+	})
 	if err != nil {
 		return nil, err
-	}
-	if canceled != nil {
-		_ = response.Body.Close()
-		return nil, canceled
 	}
 
 	flaky.OnRead(response, n.countBytes)
@@ -163,10 +159,7 @@ func (n *network) send(next http.RoundTripper, r *http.Request) (*http.Response,
 	}
 
 	// One pending signal is enough, because awaitWrite reads the newest state.
-	select {
-	case n.written <- struct{}{}:
-	default:
-	}
+	chans.TrySignal(n.written)
 	return response, nil
 }
 

@@ -4,26 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"log/slog"
 
-	"github.com/go-logr/logr"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
-	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/clientgo"
-	"github.com/gocampus/hark/controllerruntime/harkctrl"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // side is one way to run a reconciler. On all sides the reconciler writes
@@ -31,14 +22,14 @@ import (
 // for each kind.
 type side struct {
 	name  string
-	build func(*rest.Config, *scenario) (run func(context.Context) error, err error)
+	build func(*rest.Config, *scenario) (testbed.Process, error)
 }
 
 var (
-	peer      = side{"controller-runtime", buildStock}
+	peer      = side{"controller-runtime", onRuntime(testbed.Adapter{})}
 	harkSides = []side{
-		{"adapter", adapterWith(controller.Options{}, rest.CopyConfig)},
-		{"adapter+queue", adapterWith(controller.Options{NewQueue: harkctrl.NewQueue}, clientgo.ReadYourWrites)},
+		{"adapter", onRuntime(testbed.Adapter{Cache: true, Wrap: true})},
+		{"adapter+queue", onRuntime(testbed.Adapter{Cache: true, Wrap: true, Queue: true, ReadYourWrites: true})},
 		{controllerSide, buildController},
 	}
 )
@@ -46,77 +37,36 @@ var (
 // workers is the default of hark.Controller. The managers get as many.
 const workers = 2
 
-func buildStock(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	manager, err := ctrl.NewManager(config, managerOptions(s))
-	if err != nil {
-		return nil, err
-	}
-	b := newBuilder(manager, controller.Options{}, manager.GetClient(), s)
-	return manager.Start, b.Complete(reconcilerOf(manager.GetClient(), s))
+func (s *scenario) options(logger *slog.Logger) testbed.Options {
+	return testbed.Options{Logger: logger, LeaderElection: s.hasStandby, IgnoresStatus: s.ignoresStatus}
 }
 
-// adapterWith builds the peer's setup on harkctrl, with the wrapper. All
-// warnings of its manager count as Hark's, even controller-runtime's own.
-func adapterWith(
-	o controller.Options, wrap func(*rest.Config) *rest.Config,
-) func(*rest.Config, *scenario) (func(context.Context) error, error) {
-	return func(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-		options := managerOptions(s)
-		options.Logger = logr.FromSlogHandler(harkLogger().Handler())
-		manager, err := harkctrl.NewManager(wrap(config), options)
-		if err != nil {
-			return nil, err
+// onRuntime builds a side on controller-runtime. With harkctrl, all warnings of
+// the manager count as Hark's, even controller-runtime's own.
+func onRuntime(adapter testbed.Adapter) func(*rest.Config, *scenario) (testbed.Process, error) {
+	return func(config *rest.Config, s *scenario) (testbed.Process, error) {
+		options := testbed.RuntimeOptions{Options: s.options(nil), Adapter: adapter}
+		options.Controller.MaxConcurrentReconciles = workers
+		if adapter.Cache {
+			options.Logger = harkLogger()
 		}
-		return manager.Start, setUpWrapped(manager, o, markingClient{manager.GetClient()}, s)
+
+		setUp := func(manager ctrl.Manager, b *builder.Builder) (reconcile.Reconciler, error) {
+			c := manager.GetClient()
+			if adapter.Cache {
+				c = markingClient{c}
+			}
+			if s.hasStandby {
+				warmCache(manager, s)
+			}
+			addWatches(b, c, s)
+			return reconcilerOf(c, s), nil
+		}
+		return testbed.NewRuntimeProcess(config, options, setUp)
 	}
 }
 
-func setUpWrapped(
-	manager ctrl.Manager, options controller.Options, c client.Client, s *scenario,
-) error {
-	wrapper, err := harkctrl.Wrap(manager, reconcilerOf(c, s), harkctrl.WrapOptions{For: &Task{}})
-	if err != nil {
-		return err
-	}
-	return newBuilder(manager, options, c, s).
-		WatchesRawSource(wrapper.Source()).
-		Complete(wrapper.Reconciler())
-}
-
-const leaseName = "parity"
-
-func managerOptions(s *scenario) ctrl.Options {
-	return ctrl.Options{
-		Scheme:  scheme,
-		Metrics: metricsserver.Options{BindAddress: "0"},
-		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) {
-			return newMapper(), nil
-		},
-
-		LeaderElection:                s.hasStandby,
-		LeaderElectionID:              leaseName,
-		LeaderElectionNamespace:       metav1.NamespaceDefault,
-		LeaderElectionReleaseOnCancel: true,
-	}
-}
-
-// newBuilder returns a builder with the watches of a scenario.
-func newBuilder(
-	manager ctrl.Manager, options controller.Options, c client.Client, s *scenario,
-) *builder.Builder {
-	options.MaxConcurrentReconciles = workers
-	options.SkipNameValidation = new(true)
-	if s.hasStandby {
-		warmCache(manager, s)
-	}
-
-	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
-	if s.ignoresStatus {
-		b.For(&Task{}, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
-	} else {
-		b.For(&Task{})
-	}
-
+func addWatches(b *builder.Builder, c client.Reader, s *scenario) {
 	for _, w := range s.watches {
 		if w.newHandler == nil {
 			b.Owns(w.object)
@@ -124,7 +74,6 @@ func newBuilder(
 			b.Watches(w.object, w.newHandler(c))
 		}
 	}
-	return b
 }
 
 // warmCache makes a standby fill its cache, as Hark's does. Otherwise it could
@@ -149,48 +98,22 @@ func reconcilerOf(c client.Client, s *scenario) reconcile.Func {
 	}
 }
 
-func buildController(config *rest.Config, s *scenario) (func(context.Context) error, error) {
-	kubeClient, err := kube.New(config, kube.Options{Scheme: scheme})
-	if err != nil {
-		return nil, err
-	}
-	writer, err := client.New(kubeClient.Config(), client.Options{Scheme: scheme, Mapper: newMapper()})
-	if err != nil {
-		return nil, err
-	}
+func buildController(config *rest.Config, s *scenario) (testbed.Process, error) {
+	return testbed.NewHarkProcess(config, s.options(harkLogger()), s.harkOptions)
+}
 
-	options := hark.Options[Task]{
-		Reconcile: func(
-			ctx context.Context, cache *hark.Cache, _ hark.Key, task *Task,
-		) (hark.Result, error) {
-			if task == nil {
-				return hark.Result{}, nil
-			}
-			after, err := s.reconcile(ctx, markingClient{cachedClient{writer, cache}}, task)
-			return hark.Result{RequeueAfter: after}, markOwnFailure(err)
-		},
-	}
-	if s.ignoresStatus {
-		options.Filter = hark.GenerationChanged[Task]
+func (s *scenario) harkOptions(api client.Client) (o hark.Options[Task]) {
+	o.Reconcile = func(ctx context.Context, cache *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
+		if task == nil {
+			return hark.Result{}, nil
+		}
+		after, err := s.reconcile(ctx, markingClient{testbed.CachedClient{Client: api, Cache: cache}}, task)
+		return hark.Result{RequeueAfter: after}, markOwnFailure(err)
 	}
 	for _, w := range s.watches {
-		options.Watches = append(options.Watches, w.hark)
+		o.Watches = append(o.Watches, w.hark)
 	}
-
-	var elector *replicas.Elector
-	if s.hasStandby {
-		elector, err = replicas.New(kubeClient, replicas.Options{
-			Namespace: metav1.NamespaceDefault,
-			Name:      leaseName,
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	manager := hark.NewManager(kubeClient, hark.ManagerOptions{Replicas: elector, Logger: harkLogger()})
-	hark.New(manager, options)
-	return manager.Run, nil
+	return o
 }
 
 // errCacheRead is wrapped by the errors of reads from Hark's cache. A warning
@@ -226,29 +149,6 @@ func (c markingClient) List(
 	ctx context.Context, into client.ObjectList, options ...client.ListOption,
 ) error {
 	return markCacheRead(c.Client.List(ctx, into, options...))
-}
-
-// cachedClient reads from the cache of one reconcile of hark.Controller.
-type cachedClient struct {
-	client.Client
-	cache *hark.Cache
-}
-
-func (c cachedClient) Get(
-	ctx context.Context, key client.ObjectKey, into client.Object, _ ...client.GetOption,
-) error {
-	return c.cache.Get(ctx, hark.Key{Namespace: key.Namespace, Name: key.Name}, into)
-}
-
-func (c cachedClient) List(
-	ctx context.Context, into client.ObjectList, options ...client.ListOption,
-) error {
-	o := new(client.ListOptions).ApplyOptions(options)
-	terms := []hark.ListOption{hark.InNamespace(o.Namespace)}
-	if o.LabelSelector != nil {
-		terms = append(terms, hark.MatchingLabelsSelector(o.LabelSelector))
-	}
-	return c.cache.List(ctx, into, terms...)
 }
 
 // controllerSide is the name of the side with Hark's own API.

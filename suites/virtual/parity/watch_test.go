@@ -3,7 +3,6 @@ package parity
 import (
 	"context"
 
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
@@ -12,6 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // watch is a further kind that a controller watches, in the way of each
@@ -58,16 +59,7 @@ func shares[T any]() watch {
 			e event.UpdateEvent,
 			q workqueue.TypedRateLimitingInterface[reconcile.Request],
 		) {
-			var tasks TaskList
-			utilruntime.Must(c.List(ctx, &tasks, client.InNamespace(e.ObjectNew.GetNamespace())))
-
-			var requests []reconcile.Request
-			for _, task := range tasks.Items {
-				requests = append(requests, reconcile.Request{
-					NamespacedName: client.ObjectKeyFromObject(&task),
-				})
-			}
-
+			requests := must.Get(testbed.TaskRequests(ctx, c, client.InNamespace(e.ObjectNew.GetNamespace())))
 			low := priorityqueue.AddOpts{Priority: new(handler.LowPriority)}
 			q.(priorityqueue.PriorityQueue[reconcile.Request]).AddWithOpts(low, requests...)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // scenario is a reconciler, and what happens around it.
@@ -106,9 +107,8 @@ type world struct {
 // run plays a scenario on one side, in virtual time.
 func run(t *testing.T, s *scenario, on side, c condition) (result outcome) {
 	synctest.Test(t, func(t *testing.T) {
-		server := harktest.StartWith(t, harktest.Options{InMemory: true, NoCompression: true})
+		server := testbed.StartServer(t, harktest.Options{})
 		w := &world{t: t, server: server, network: newNetwork(c.refusal)}
-		w.check(server.Register(harktest.Kind{GroupVersionKind: taskKind, Object: &Task{}}))
 		if c.lateWatch {
 			server.Inject(harktest.Fault{Verb: "watch", EventDelay: watchDelay})
 		}

@@ -117,7 +117,7 @@ func (s state) isRefused(task *Task) bool { return task.Spec.Broken && s.does(ca
 func (s state) showsResult(task *Task, step step) bool {
 	switch step.action {
 	case listTasks:
-		return !s.has(tracksTasks) || task.Status.Tasks == len(s.selected)
+		return !s.has(tracksTasks) || task.Status.Count == len(s.selected)
 	case getShared, listShared:
 		shared := find(s.secrets, sharedName)
 		return !s.has(tracksSecret) || task.Status.Secret == string(shared.Data[valueKey])

@@ -11,8 +11,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // network lies between the replicas and the server, below Hark's own transport.
@@ -77,31 +77,28 @@ func (n *network) intercept(next http.RoundTripper, r *http.Request) (*http.Resp
 	if isList && r.Context().Value(inWriteKey{}) != nil {
 		n.noteListOfWrite(isThrottled)
 	}
-	if err := sleep.For(r.Context(), delay); err != nil {
-		return nil, err
-	}
 
-	var response *http.Response
-	var err error
 	var isContested bool
-	switch {
-	case isThrottled:
-		response = flaky.Throttle(r)
-	case r.Method == http.MethodGet:
-		response, err = next.RoundTrip(r)
-	default:
-		isContested = n.isStamped(r) || n.mayLackOtherWrite(t)
-		response, err = n.write(next, r)
+	send := func() (response *http.Response, err error) {
+		switch {
+		case isThrottled:
+			response = flaky.Throttle(r)
+		case r.Method == http.MethodGet:
+			response, err = next.RoundTrip(r)
+		default:
+			isContested = n.isStamped(r) || n.mayLackOtherWrite(t)
+			response, err = n.write(next, r)
+		}
+		if err == nil {
+			n.world.tracef("  %s %s: %d", r.Method, r.URL.RequestURI(), response.StatusCode)
+		}
+		return response, err
 	}
+	response, err := testbed.RoundTrip(r, delay, n.oneWay, send)
 	if err != nil {
 		return nil, err
 	}
-	n.world.tracef("  %s %s: %d", r.Method, r.URL.RequestURI(), response.StatusCode)
 
-	if err := sleep.For(r.Context(), n.oneWay()); err != nil {
-		_ = response.Body.Close()
-		return nil, err
-	}
 	if answered, ok := r.Context().Value(answeredKey{}).(*time.Time); ok && isContested && isSuccess(response) {
 		*answered = time.Now()
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/support/sleep"
 )
 
@@ -36,12 +37,7 @@ func newObserver(readState func() state) *observer {
 }
 
 // noteChange makes run look at the state again. It does not block.
-func (o *observer) noteChange() {
-	select {
-	case o.changed <- struct{}{}:
-	default:
-	}
-}
+func (o *observer) noteChange() { chans.TrySignal(o.changed) }
 
 func (o *observer) run(ctx context.Context) {
 	for {

@@ -8,44 +8,20 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/runtime"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
-	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark"
-	"github.com/gocampus/hark/kube"
-	"github.com/gocampus/hark/replicas"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
-// newHarkProcess sets the program up on hark.Manager.
-func (w *world) newHarkProcess(config *rest.Config) (process, error) {
-	kubeClient, err := kube.New(config, kube.Options{Scheme: scheme})
-	if err != nil {
-		return nil, err
-	}
-	api, err := newAPIClient(kubeClient.Config())
-	if err != nil {
-		return nil, err
-	}
-
-	options := hark.ManagerOptions{Logger: w.logger()}
-	if w.hasStandby() {
-		election := replicas.Options{Namespace: namespace, Name: leaseName}
-		if options.Replicas, err = replicas.New(kubeClient, election); err != nil {
-			return nil, err
-		}
-	}
-	manager := hark.NewManager(kubeClient, options)
-	hark.New(manager, w.harkOptions(api))
-	return manager.Run, nil
-}
-
+// harkOptions returns the program for hark.Manager.
 func (w *world) harkOptions(api client.Client) hark.Options[Task] {
 	o := hark.Options[Task]{Workers: w.workers(), Timeout: w.timeout, Watches: w.harkWatches()}
 	o.Reconcile = func(ctx context.Context, c *hark.Cache, _ hark.Key, task *Task) (hark.Result, error) {
 		if !w.admitReconcile() || task == nil {
 			return hark.Result{}, nil
 		}
-		after, err := w.reconcile(ctx, harkLibrary{w, c}, api, task)
+		after, err := w.reconcile(ctx, newHarkLibrary(w, c), api, task)
 		return hark.Result{RequeueAfter: after}, err
 	}
 
@@ -55,11 +31,8 @@ func (w *world) harkOptions(api client.Client) hark.Options[Task] {
 			ctx context.Context, c *hark.Cache, _ hark.Key, task *Task,
 		) (hark.Result, error) {
 			w.admitReconcile()
-			return hark.Result{}, w.cleanUp(ctx, harkLibrary{w, c}, task)
+			return hark.Result{}, w.cleanUp(ctx, newHarkLibrary(w, c), task)
 		}
-	}
-	if w.has(filtersTasks) {
-		o.Filter = hark.GenerationChanged[Task]
 	}
 	if w.has(selectsTasks) {
 		o.LabelSelector = bothTiers
@@ -129,16 +102,13 @@ func (d description) withAdoption(owns hark.Watch) hark.Watch {
 
 // harkLibrary is the library of one reconcile on hark.Manager.
 type harkLibrary struct {
+	cacheReader
 	world *world
 	cache *hark.Cache
 }
 
-func (l harkLibrary) get(ctx context.Context, name string, into client.Object) error {
-	return l.cache.Get(ctx, hark.Key{Namespace: namespace, Name: name}, into)
-}
-
-func (l harkLibrary) list(ctx context.Context, owner string, into client.ObjectList) error {
-	return l.cache.List(ctx, into, hark.InNamespace(namespace), hark.MatchingLabels(ownedBy(owner)))
+func newHarkLibrary(w *world, c *hark.Cache) harkLibrary {
+	return harkLibrary{cacheReader{testbed.CachedClient{Cache: c}}, w, c}
 }
 
 func (l harkLibrary) apply(

@@ -5,64 +5,68 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 
-	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
-	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	ctrlevent "sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/gocampus/hark/clientgo"
-	"github.com/gocampus/hark/controllerruntime/harkctrl"
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
-// newRuntimeProcess sets the program up on controller-runtime, with or without
+// runtimeOptions returns the options for controller-runtime, with or without
 // harkctrl.
-func (w *world) newRuntimeProcess(config *rest.Config) (process, error) {
-	manager, err := w.newRuntimeManager(config)
-	if err != nil {
-		return nil, err
+func (w *world) runtimeOptions(common testbed.Options) testbed.RuntimeOptions {
+	o := testbed.RuntimeOptions{Options: common}
+	o.Controller.MaxConcurrentReconciles = w.workers()
+	o.Controller.ReconciliationTimeout = w.timeout
+
+	selected := cache.ByObject{Label: must.Get(labels.Parse(bothTiers))}
+	o.Cache.ByObject = map[client.Object]cache.ByObject{}
+	if w.has(selectsTasks) {
+		o.Cache.ByObject[&Task{}] = selected
 	}
-	api, err := newAPIClient(manager.GetConfig())
-	if err != nil {
-		return nil, err
+	if w.has(oneSelector) || w.has(twoSelectors) {
+		o.Cache.ByObject[&corev1.ConfigMap{}] = selected
+		o.Cache.ByObject[&corev1.Pod{}] = selected
 	}
 
+	o.Adapter = testbed.Adapter{
+		Cache:          w.side == adapterSide,
+		Queue:          w.adapterHas(adapterQueue),
+		ReadYourWrites: w.adapterHas(adapterWrites),
+		Wrap:           w.adapterHas(adapterWrap),
+	}
+	if w.readsShared() && w.has(tracksSecret) {
+		o.Adapter.Reads = []client.Object{&corev1.Secret{}}
+	}
+	return o
+}
+
+func (w *world) setUpRuntime(manager ctrl.Manager, b *builder.Builder) (reconcile.Reconciler, error) {
+	api, err := testbed.NewClient(manager.GetConfig())
+	if err != nil {
+		return nil, err
+	}
 	if err := manager.Add(warmUp{w.description, manager.GetCache()}); err != nil {
 		return nil, err
 	}
 
-	b := w.newBuilder(manager)
-	var reconciler reconcile.Reconciler = runtimeReconciler{w, runtimeLibrary{w.description, manager.GetClient()}, api}
-	if w.adapterHas(adapterWrap) {
-		options := harkctrl.WrapOptions{For: &Task{}}
-		if w.readsShared() && w.has(tracksSecret) {
-			options.Reads = []client.Object{&corev1.Secret{}}
-		}
-		wrapper, err := harkctrl.Wrap(manager, reconciler, options)
-		if err != nil {
-			return nil, err
-		}
-		b.WatchesRawSource(wrapper.Source())
-		reconciler = wrapper.Reconciler()
-	}
-	return manager.Start, b.Complete(reconciler)
+	w.addWatches(b, manager.GetCache())
+	c := manager.GetClient()
+	return runtimeReconciler{w, runtimeLibrary{w.description, cacheReader{c}, c}, api}, nil
 }
 
 // warmUp starts all informers, even on a standby, as hark.Manager does. The two
@@ -90,55 +94,7 @@ func (u warmUp) Start(ctx context.Context) error {
 
 func (w *world) adapterHas(t trait) bool { return w.side == adapterSide && w.has(t) }
 
-func (w *world) newRuntimeManager(config *rest.Config) (ctrl.Manager, error) {
-	options := ctrl.Options{
-		Scheme:         scheme,
-		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return mapper, nil },
-		Logger:         logr.FromSlogHandler(w.logger().Handler()),
-
-		LeaderElection:                w.hasStandby(),
-		LeaderElectionID:              leaseName,
-		LeaderElectionNamespace:       namespace,
-		LeaderElectionReleaseOnCancel: true,
-	}
-	options.Metrics.BindAddress = "0"
-
-	selected := cache.ByObject{Label: must.Get(labels.Parse(bothTiers))}
-	options.Cache.ByObject = map[client.Object]cache.ByObject{}
-	if w.has(selectsTasks) {
-		options.Cache.ByObject[&Task{}] = selected
-	}
-	if w.has(oneSelector) || w.has(twoSelectors) {
-		options.Cache.ByObject[&corev1.ConfigMap{}] = selected
-		options.Cache.ByObject[&corev1.Pod{}] = selected
-	}
-
-	if w.side == peer {
-		return ctrl.NewManager(config, options)
-	}
-	if w.has(adapterWrites) {
-		config = clientgo.ReadYourWrites(config)
-	}
-	return harkctrl.NewManager(config, options)
-}
-
-// newBuilder returns a builder with the watches of the program.
-func (w *world) newBuilder(manager ctrl.Manager) *builder.Builder {
-	options := controller.Options{
-		MaxConcurrentReconciles: w.workers(),
-		ReconciliationTimeout:   w.timeout,
-		SkipNameValidation:      new(true),
-	}
-	if w.adapterHas(adapterQueue) {
-		options.NewQueue = harkctrl.NewQueue
-	}
-	b := ctrl.NewControllerManagedBy(manager).WithOptions(options)
-
-	if w.has(filtersTasks) {
-		b.For(&Task{}, builder.WithPredicates(predicate.GenerationChangedPredicate{}))
-	} else {
-		b.For(&Task{})
-	}
+func (w *world) addWatches(b *builder.Builder, reader client.Reader) {
 	for _, r := range []resource{configMaps, pods} {
 		switch {
 		case r == configMaps && w.isSetDetached():
@@ -153,13 +109,12 @@ func (w *world) newBuilder(manager ctrl.Manager) *builder.Builder {
 
 	if w.readsShared() && w.has(tracksSecret) && !w.adapterHas(adapterWrap) {
 		isShared := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetName() == sharedName })
-		b.Watches(&corev1.Secret{}, enqueueAllTasks(manager.GetCache()), builder.WithPredicates(isShared))
+		b.Watches(&corev1.Secret{}, enqueueAllTasks(reader), builder.WithPredicates(isShared))
 	}
 	if w.does(listTasks) && w.has(tracksTasks) {
 		isReplaced := func(old, new client.Object) bool { return old.GetUID() != new.GetUID() }
-		b.Watches(&Task{}, enqueueAllTasks(manager.GetCache()), updatesIf(isReplaced))
+		b.Watches(&Task{}, enqueueAllTasks(reader), updatesIf(isReplaced))
 	}
-	return b
 }
 
 func updatesIf(passes func(old, new client.Object) bool) builder.Predicates {
@@ -175,14 +130,9 @@ var enqueueByOwnerLabel = handler.EnqueueRequestsFromMapFunc(
 
 func enqueueAllTasks(reader client.Reader) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, _ client.Object) []ctrl.Request {
-		var list TaskList
-		if err := reader.List(ctx, &list); ctx.Err() == nil {
+		requests, err := testbed.TaskRequests(ctx, reader)
+		if ctx.Err() == nil {
 			utilruntime.Must(err)
-		}
-
-		var requests []ctrl.Request
-		for _, task := range list.Items {
-			requests = append(requests, ctrl.Request{NamespacedName: keyOf(task.Name)})
 		}
 		return requests
 	})
@@ -225,15 +175,8 @@ func (r runtimeReconciler) Reconcile(ctx context.Context, request ctrl.Request) 
 // runtimeLibrary is the library of controller-runtime.
 type runtimeLibrary struct {
 	description
+	cacheReader
 	client client.Client
-}
-
-func (l runtimeLibrary) get(ctx context.Context, name string, into client.Object) error {
-	return l.client.Get(ctx, keyOf(name), into)
-}
-
-func (l runtimeLibrary) list(ctx context.Context, owner string, into client.ObjectList) error {
-	return l.client.List(ctx, into, client.InNamespace(namespace), client.MatchingLabels(ownedBy(owner)))
 }
 
 func (l runtimeLibrary) apply(
@@ -249,7 +192,7 @@ func (l runtimeLibrary) apply(
 	}
 
 	if !l.isSetDetached() {
-		child = controlledBy(task, child)
+		child.WithOwnerReferences(task.ControllerRef())
 	}
 	return applyChild(ctx, l.client, child)
 }
@@ -275,7 +218,7 @@ func (l runtimeLibrary) keepPassword(ctx context.Context, task *Task) error {
 	_, err := controllerutil.CreateOrUpdate(ctx, l.client, secret, func() error {
 		secret.Labels = partLabels(task, passwordPart)
 		secret.Data = carryPasswordOver(task, secret.Data)
-		return controllerutil.SetControllerReference(task, secret, scheme)
+		return controllerutil.SetControllerReference(task, secret, testbed.Scheme)
 	})
 	return err
 }

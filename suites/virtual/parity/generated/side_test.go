@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // side is one way to run a program. Each is set up as its own docs advise.
@@ -20,18 +22,15 @@ const (
 
 var harkSides = []side{adapterSide, managerSide}
 
-// process runs one replica of a program until ctx ends.
-type process func(ctx context.Context) error
-
-func (w *world) newProcess(config *rest.Config) (process, error) {
+func (w *world) newProcess(config *rest.Config) (testbed.Process, error) {
+	options := testbed.Options{Logger: w.logger(), LeaderElection: w.hasStandby(), IgnoresStatus: w.has(filtersTasks)}
 	if w.side == managerSide {
-		return w.newHarkProcess(config)
+		return testbed.NewHarkProcess(config, options, w.harkOptions)
 	}
-	return w.newRuntimeProcess(config)
+	return testbed.NewRuntimeProcess(config, w.runtimeOptions(options), w.setUpRuntime)
 }
 
 const (
-	leaseName    = "generated"
 	fieldManager = "task"
 
 	// bothTiers selects what the two selectors of twoSelectors select together.
@@ -65,14 +64,17 @@ func (w *world) cleanUp(ctx context.Context, l library, task *Task) error {
 	return nil
 }
 
-func newAPIClient(config *rest.Config) (client.Client, error) {
-	return client.New(config, client.Options{Scheme: scheme, Mapper: mapper})
+// cacheReader is the part of a library that reads from the cache.
+type cacheReader struct{ reader client.Reader }
+
+func (c cacheReader) get(ctx context.Context, name string, into client.Object) error {
+	return c.reader.Get(ctx, keyOf(name), into)
 }
 
-// ownedBy returns the labels by which library.list selects.
-func ownedBy(owner string) map[string]string {
-	if owner == "" {
-		return nil
+func (c cacheReader) list(ctx context.Context, owner string, into client.ObjectList) error {
+	selector := client.MatchingLabels{}
+	if owner != "" {
+		selector[ownerLabel] = owner
 	}
-	return map[string]string{ownerLabel: owner}
+	return c.reader.List(ctx, into, client.InNamespace(namespace), selector)
 }

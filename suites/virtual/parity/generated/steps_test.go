@@ -13,10 +13,10 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
-	applymetav1 "k8s.io/client-go/applyconfigurations/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/internal/support/sleep"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // library is what a reconcile needs from its side.
@@ -51,7 +51,7 @@ type reconciliation struct {
 	// task is the newest version that this reconcile has seen.
 	task *Task
 	// status is what the next write of the status sends.
-	status       TaskStatus
+	status       testbed.TaskState
 	requeueAfter time.Duration
 }
 
@@ -153,11 +153,11 @@ func (r *reconciliation) refresh(request func(*Task) error) error {
 }
 
 func (r *reconciliation) countTasks(ctx context.Context) error {
-	var list TaskList
+	var list testbed.TaskList
 	if err := r.list(ctx, "", &list); err != nil {
 		return err
 	}
-	r.status.Tasks = len(list.Items)
+	r.status.Count = len(list.Items)
 	return nil
 }
 
@@ -189,7 +189,7 @@ func (r *reconciliation) keepChild(ctx context.Context, s step) error {
 	config := applycorev1.ConfigMap(want.Name, namespace).WithLabels(want.Labels).WithData(want.Data)
 	switch s.manner {
 	case everyTime:
-		return applyChild(ctx, r.api, controlledBy(r.task, config))
+		return applyChild(ctx, r.api, config.WithOwnerReferences(r.task.ControllerRef()))
 	case ifCacheDiffers:
 		return r.apply(ctx, r.task, config)
 	}
@@ -212,13 +212,6 @@ func (r *reconciliation) keepChild(ctx context.Context, s step) error {
 		return r.api.Create(ctx, want)
 	}
 	return r.change(ctx, s.verb, child, func() { child.Data = want.Data })
-}
-
-// controlledBy adds an owner reference to a configuration, and returns that.
-func controlledBy(task *Task, child *applycorev1.ConfigMapApplyConfiguration) *applycorev1.ConfigMapApplyConfiguration {
-	return child.WithOwnerReferences(applymetav1.OwnerReference().
-		WithAPIVersion(taskKind.GroupVersion().String()).WithKind(taskKind.Kind).
-		WithName(task.Name).WithUID(task.UID).WithController(true))
 }
 
 // applyChild sends a server-side apply.

@@ -1,61 +1,16 @@
 package generated
 
 import (
-	"slices"
-
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
-// Task is the custom resource that all programs reconcile.
-type Task struct {
-	metav1.TypeMeta   `json:",inline"`
-	metav1.ObjectMeta `json:"metadata"`
-	Spec              TaskSpec   `json:"spec"`
-	Status            TaskStatus `json:"status"`
-}
-
-type TaskSpec struct {
-	// Value is what the children, the cloud and the status must show.
-	Value string `json:"value"`
-	// Broken makes the cloud refuse the Task.
-	Broken bool `json:"broken,omitempty"`
-}
-
-type TaskStatus struct {
-	Value     string `json:"value,omitempty"`
-	Error     string `json:"error,omitempty"`
-	Tasks     int    `json:"tasks,omitempty"`     // the number of listed Tasks
-	Secret    string `json:"secret,omitempty"`    // the value of the shared Secret
-	Polled    int    `json:"polled,omitempty"`    // the version of the cloud
-	Heartbeat int64  `json:"heartbeat,omitempty"` // in Unix milliseconds
-}
-
-type TaskList struct {
-	metav1.TypeMeta `json:",inline"`
-	metav1.ListMeta `json:"metadata"`
-	Items           []Task `json:"items"`
-}
-
-func (t *Task) DeepCopy() *Task {
-	return &Task{t.TypeMeta, *t.ObjectMeta.DeepCopy(), t.Spec, t.Status}
-}
-
-func (t *Task) DeepCopyObject() runtime.Object { return t.DeepCopy() }
-
-func (l *TaskList) DeepCopyObject() runtime.Object {
-	items := slices.Clone(l.Items)
-	for i := range items {
-		items[i] = *items[i].DeepCopy()
-	}
-	return &TaskList{l.TypeMeta, *l.ListMeta.DeepCopy(), items}
-}
+// Task has in its spec the Value that the children, the cloud and the status must
+// show. The Count in its status is the number of listed Tasks.
+type Task = testbed.Task
 
 // resource is the plural name of a kind. ConfigMaps and pods are children, and
 // one Secret is shared by all Tasks.
@@ -98,29 +53,6 @@ const (
 	partLabel = "part"
 )
 
-var (
-	taskKind       = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Task"}
-	scheme, mapper = registerKinds()
-)
-
-// registerKinds returns a small scheme, and a mapper that needs no discovery,
-// because both would otherwise cost more CPU than a whole run.
-func registerKinds() (*runtime.Scheme, meta.RESTMapper) {
-	s := runtime.NewScheme()
-	utilruntime.Must(corev1.AddToScheme(s))
-	utilruntime.Must(policyv1.AddToScheme(s))
-	s.AddKnownTypes(taskKind.GroupVersion(), &Task{}, &TaskList{})
-	metav1.AddToGroupVersion(s, taskKind.GroupVersion())
-
-	m := meta.NewDefaultRESTMapper(nil)
-	for _, r := range resources {
-		kinds, _, err := s.ObjectKinds(r.newObject())
-		utilruntime.Must(err)
-		m.Add(kinds[0], meta.RESTScopeNamespace)
-	}
-	return s, m
-}
-
 func keyOf(name string) client.ObjectKey {
 	return client.ObjectKey{Namespace: namespace, Name: name}
 }
@@ -144,7 +76,7 @@ func partLabels(task *Task, part string) map[string]string {
 // childOf returns the metadata of an object that a Task controls.
 func childOf(task *Task, name string) metav1.ObjectMeta {
 	metadata := labelled(name, task.Name)
-	metadata.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(task, taskKind)}
+	metadata.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(task, testbed.TaskKind)}
 	return metadata
 }
 

@@ -12,9 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
-var decoder = serializer.NewCodecFactory(scheme).UniversalDeserializer()
+var decoder = serializer.NewCodecFactory(testbed.Scheme).UniversalDeserializer()
 
 // sendStamped sends a write as if a mutating webhook put the time into an
 // annotation. harktest calls no webhooks, so it changes the request.

@@ -22,6 +22,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/support/sleep"
+	"github.com/gocampus/hark/suites/virtual/parity/internal/testbed"
 )
 
 // restTime is the end of a run, which shows what a program does when nothing
@@ -137,13 +138,10 @@ func newWorld(t *testing.T, tr trial, abort context.CancelFunc) *world {
 	w.cloud = newCloud(w.observer.noteChange)
 	w.network = newNetwork(w)
 
-	w.server = harktest.StartWith(t, harktest.Options{
-		InMemory:           true,
-		NoCompression:      true,
+	w.server = testbed.StartServer(t, harktest.Options{
 		NoStreamingLists:   w.has(oldServer),
 		TrackManagedFields: w.has(managedFields),
 	})
-	utilruntime.Must(w.server.Register(harktest.Kind{GroupVersionKind: taskKind, Object: &Task{}}))
 	for r, lag := range w.lags {
 		if lag > 0 {
 			w.delayWatch(r, lag)
@@ -161,7 +159,7 @@ func newWorld(t *testing.T, tr trial, abort context.CancelFunc) *world {
 }
 
 func newTask(name string) *Task {
-	return &Task{ObjectMeta: labelled(name, "user"), Spec: TaskSpec{Value: "first"}}
+	return &Task{ObjectMeta: labelled(name, "user"), Spec: testbed.TaskState{Value: "first"}}
 }
 
 // play starts the program and the events, and waits for the end state.
