@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -100,6 +101,42 @@ func TestRecipes_followTheTutorial(t *testing.T) {
 			runCommands(t, workDir, block.text, output)
 			workDir = dir
 		}
+	}
+
+	if *buildRecipes {
+		checkThatNoAPIServerIsLinked(t, dir)
+	}
+}
+
+// checkThatNoAPIServerIsLinked builds a program that does not call hark.NewCache. It imports
+// internal/apiserver nevertheless, and must keep only the initialization of those packages.
+func checkThatNoAPIServerIsLinked(t *testing.T, dir string) {
+	const maxBytes = 16 << 10
+
+	program := filepath.Join(t.TempDir(), "program")
+	runCommands(t, dir, fmt.Sprintf("go build -o %q .", program), "")
+	symbols, err := exec.CommandContext(t.Context(), "go", "tool", "nm", "-size", program).Output()
+	must(t, err)
+
+	var ofHark, ofServer int
+	for line := range strings.Lines(string(symbols)) {
+		var address, sort, name string
+		var size int
+		if _, err := fmt.Sscan(line, &address, &size, &sort, &name); err != nil {
+			continue // an undefined symbol has no address
+		}
+
+		if strings.HasPrefix(name, module) {
+			ofHark += size
+		}
+		if strings.HasPrefix(name, module+"/internal/apiserver") {
+			ofServer += size
+		}
+	}
+
+	t.Logf("the program has %d bytes of Hark, and %d of those are of the API server", ofHark, ofServer)
+	if ofHark == 0 || ofServer > maxBytes {
+		t.Errorf("want some of Hark, and at most %d bytes of the API server", maxBytes)
 	}
 }
 
