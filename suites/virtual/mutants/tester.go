@@ -20,9 +20,10 @@ import (
 
 // suite is a selection of one package's tests that may catch a planted bug.
 type suite struct {
-	dir   string // of the package, from the repository's root
-	tests string // a pattern for -test.run; "" means all
-	seed  string // for HARK_SEED; "" lets random tests draw theirs
+	dir     string // of the package, from the repository's root
+	tests   string // a pattern for -test.run; "" means all
+	skipped string // a pattern for -test.skip; "" means none
+	seed    string // for HARK_SEED; "" lets random tests draw theirs
 
 	// simulation is set for the random tests that count towards minSimulated.
 	simulation bool
@@ -35,7 +36,6 @@ type suite struct {
 
 // A random test stops at its first failure, so most bugs need only a few of these seeds.
 const (
-	quickSeeds      = 400
 	simulationSeeds = 2000
 	dropInSeeds     = 500
 )
@@ -104,20 +104,16 @@ func (b bug) suites() []suite {
 		return appendMissing(suites, controllerSuites)
 	}
 
+	// Missing a bug takes a simulation minutes, so the one that is likelier to catch it comes first.
+	const simulation, ofControllers = "suites/virtual/simulation", "^TestController_keepsItsGuarantees$"
 	suites := []suite{
-		{dir: "suites/virtual/simulation", simulation: true, seeds: simulationSeeds},
-		own,
-		{dir: "suites/virtual/forms"},
+		{dir: simulation, tests: ofControllers, simulation: true, seeds: simulationSeeds},
+		{dir: simulation, skipped: ofControllers, simulation: true, seeds: simulationSeeds},
 	}
-	suites = appendMissing(suites, controllerSuites)
 	if b.concernsChildren() {
-		return suites
+		slices.Reverse(suites)
 	}
-
-	// The simulation of children comes first in its package, and would take longer to miss
-	// this bug than that of the controller takes to catch it.
-	quick := suite{dir: "suites/virtual/simulation", tests: "^TestController_keepsItsGuarantees$", simulation: true, seeds: quickSeeds}
-	return append([]suite{quick}, suites...)
+	return appendMissing(append(suites, own, suite{dir: "suites/virtual/forms"}), controllerSuites)
 }
 
 // concernsChildren reports whether the bug is in the code of Apply or Prune.
@@ -169,7 +165,7 @@ func (s suite) narrowTo(output []byte) suite {
 // args returns the arguments for the test program.
 func (s suite) args() []string {
 	timeout := "3m" // a bug can make a test hang
-	args := []string{"-test.failfast", "-test.run=" + s.tests}
+	args := []string{"-test.failfast", "-test.run=" + s.tests, "-test.skip=" + s.skipped}
 	if s.simulation {
 		timeout = "10m"
 	}
