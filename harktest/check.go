@@ -42,27 +42,38 @@ type Alarm struct {
 //
 // It first plays the scenario without a fault, on a Server with a simulated
 // cluster and in virtual time. Then it plays it again for each fault, as a
-// subtest, and compares the results. These fail the test:
+// subtest, and compares the results. These alarms fail the test:
 //
-//   - a panic, an error of Scenario.Invariant, or a loop;
-//   - an object that is missing, left over or not replaced;
-//   - another status, finalizer or state of Scenario.Outside;
-//   - a lost update;
-//   - a request that the controller's roles do not allow, if Scenario.Setup
-//     loads them with their bindings;
-//   - a controller that keeps failing or changes nothing without a fault, or
-//     that cannot run in virtual time.
+//   - missing: An object of the run without a fault does not exist.
+//   - surplus: An extra object is left over, or a child was created again while its
+//     owner was being deleted in the foreground.
+//   - kept: An object was not replaced, such as a pod whose configuration has changed.
+//   - differs: A status, the finalizers or the state of Scenario.Outside differ, or a
+//     field still has its old value because an update was lost.
+//   - overwritten: After a conflict, the controller has undone the other client's change.
+//   - restless: The controller never stops writing.
+//   - failing: Even without a fault, the controller keeps returning errors after the
+//     steps have created all their objects, or its cleanup never succeeds.
+//   - forbidden: The controller's roles do not allow a request: see Scenario.User.
+//   - panic: The controller has panicked, even if its library has recovered.
+//   - invariant: Scenario.Invariant has returned an error.
+//
+// The test also fails if the controller changes nothing without a fault, or cannot
+// run in virtual time.
 //
 // To avoid false alarms, Check reports a difference only if it is still there
 // after 15 minutes of virtual time, and shows up again in at least four more
 // runs. Any other difference is logged as a note, together with what the
 // controller has done in each step. A controller that makes the same mistake
-// with and without a fault passes.
+// with and without a fault passes. So does one that needs to see every version of an
+// object: what it misses while it is down is only a note.
 //
 // A panic that neither the controller's library nor utilruntime.HandleCrash
 // recovers from ends the test program. Do not call Check in a testing/synctest
 // bubble. Calls of Check run one at a time, because they take over the handlers
-// of k8s.io/apimachinery/pkg/util/runtime.
+// of k8s.io/apimachinery/pkg/util/runtime. A simulated crash leaves goroutines behind,
+// so do not use goleak in the same package. A client that installs CRDs must set its
+// ContentType to "application/json".
 //
 // # The faults
 //

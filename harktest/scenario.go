@@ -60,12 +60,33 @@ type Scenario struct {
 	// permissions are not checked if they allow none. Check then logs a note.
 	//
 	// Check follows the API server's rules. For example, a server-side apply that
-	// creates an object needs both patch and create. A controller that writes roles or
-	// bindings must hold what it grants, or have escalate or bind, even in a dry run. Some
-	// other writes need a second permission too, such as approve on the signer of a
-	// certificate request. A streaming list needs list besides watch, because informers
-	// fall back to a list on servers that cannot stream. The default roles of Kubernetes,
-	// such as view and system:auth-delegator, need not be loaded. There are two limits:
+	// creates an object needs both patch and create. A streaming list needs list besides
+	// watch, because informers fall back to a list on servers that cannot stream.
+	//
+	// A controller can grant only what it holds, even in a dry run, or in a create of
+	// an object that exists:
+	//
+	//   - A role needs all its permissions, or escalate. With an aggregationRule, it needs
+	//     those of cluster-admin. escalate with resourceNames does not allow a create.
+	//   - A binding needs all permissions of its role, or bind. If the role does not exist
+	//     yet, it needs bind. So load the roles that the controller binds but does not create.
+	//
+	// These writes need a second permission too:
+	//
+	//   - The approval of a CertificateSigningRequest needs approve on signers, for the
+	//     signer's name or for DOMAIN/*. A change of its status, or that of a
+	//     PodCertificateRequest, needs sign. A ClusterTrustBundle with a signer needs attest.
+	//   - As in Kubernetes 1.36, a change of allocation or reservedFor in a ResourceClaim needs
+	//     the request's verb on resourceclaims/binding in all namespaces. A change of devices
+	//     needs that verb with the prefix "arbitrary-node:" or "associated-node:" on
+	//     resourceclaims/driver, for the driver's name. Check cannot verify the node.
+	//   - The paramKind of an admission policy needs get on that kind in all namespaces. The
+	//     paramRef of its binding needs get on that object, or list for a selector. To have
+	//     these checked, load the CRD of the parameters, and the policy unless the controller
+	//     creates it first.
+	//
+	// The default roles of Kubernetes, such as view and system:auth-delegator, need not be
+	// loaded. There are two limits:
 	//
 	//   - Other operators extend view, edit and admin. So unless you load these roles,
 	//     they allow everything in the API groups that Kubernetes itself does not serve.
