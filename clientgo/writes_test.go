@@ -19,9 +19,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// This test goes through the writes that docs/guide/read-your-writes.md names in
-// "Which writes show at once". Each changes a Pod, a Deployment or a Namespace
-// that is called "a".
+// This test goes through the writes that the doc comment of ReadYourWrites names.
+// Each changes a Pod, a Deployment or a Namespace that is called "a".
 func TestReadYourWrites_showsAWriteAtOnceIfItsResponseHasTheObject(t *testing.T) {
 	const atOnce, withTheWatch = "at once", "with the watch"
 	a := metav1.ObjectMeta{Name: "a"}
