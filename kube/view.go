@@ -17,6 +17,19 @@ import "github.com/gocampus/hark/internal/encoding/view"
 // Write with a patch. An Update with the content of a view would erase all other
 // fields.
 //
+// Some changes trigger a reconcile even if the view stays the same:
+//
+//   - The object becomes terminating.
+//   - A child is added to or removed from its owner, which is then reconciled.
+//   - The object enters or leaves the result of a List of a kind in hark.Reads.
+//   - The object has changed while the watch was disconnected, because a field may
+//     have changed and changed back.
+//   - The kind is watched with hark.Watch.OnDemand, which sees only metadata.
+//
+// The server still sends whole objects, unless the view has only fields of the
+// metadata. If a controller watches a view both with and without a field selector,
+// the view must have the selected field.
+//
 // A field has the type that it has in K, or a smaller one of the same shape. A
 // wrong name or type is an error at the start. The smaller types are:
 //

@@ -8,6 +8,6 @@
 // [github.com/gocampus/hark.ManagerOptions.Replicas]. To run other code only on
 // the leader, use [Elector.Lead].
 //
-// For the required RBAC permissions and the limitations, see
+// For the setup of the Deployment and the limitations, see
 // https://github.com/gocampus/hark/blob/main/docs/guide/replicas.md.
 package replicas

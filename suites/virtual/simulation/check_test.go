@@ -324,7 +324,7 @@ func (h *history) checkFigures(v violations, source, replica string, got figures
 // checkExhausted checks a key that MaxTries has parked after an error.
 func (r *replica) checkExhausted(i id, err error) {
 	failures := 0
-	if r.Finalizer { // its requests count too: see docs/guide/finalizers.md
+	if r.Finalizer { // its requests count too: see contributing/mechanisms.md
 		failures = r.failedRequests[r.name]
 	}
 	for _, call := range r.reconciles[i] {

@@ -616,7 +616,7 @@ func (s *scenario) cutOffBusy() {
 }
 
 // stopStuck stops a replica during a reconcile that ignores the end of its
-// context for almost 2 s, which G15 in docs/reference/guarantees.md allows.
+// context for almost 2 s, which G15 in contributing/guarantees.md allows.
 func (s *scenario) stopStuck() {
 	r := pick(s.random, s.live...)
 	s.locked(func() {
