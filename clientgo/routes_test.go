@@ -20,7 +20,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// These are the rows of the guide's table. The peak of memory is low if the
+// These are the ways of porting in docs/reference/performance.md. The peak of memory is low if the
 // informer transforms the first objects while the rest of the list is still on its way.
 func TestRoutes_differInWhetherTheyHoldAWholeList(t *testing.T) {
 	for route, isLow := range map[string]struct{ withStreaming, without bool }{

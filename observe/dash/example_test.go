@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log"
+	"net/http"
 	"net/http/httptest"
 
 	corev1 "k8s.io/api/core/v1"
@@ -60,4 +62,19 @@ func Example() {
 	fmt.Printf("%+v\n", state.Controllers)
 	// Output:
 	// [{Name:example}]
+}
+
+// A Dashboard has no authentication, so serve it only on localhost.
+func ExampleNew() {
+	client, err := kube.Connect(kube.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	board := dash.New(dash.Options{})
+	manager := hark.NewManager(client, hark.ManagerOptions{Observers: []observe.Observer{board}})
+	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:8088", board)) }()
+
+	// Add the controllers with hark.New, and then run them.
+	log.Print(manager.Run(context.Background()))
 }

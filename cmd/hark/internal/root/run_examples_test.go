@@ -126,7 +126,7 @@ func TestBashExample_ignoresAnotherObjectOfTheSameName(t *testing.T) {
 	}
 }
 
-// The README shows this script, so it must stay short and correct.
+// Users copy this example, so it must stay short and correct.
 func TestBashExample_hasAtMostSixLines(t *testing.T) {
 	script, err := os.ReadFile(example(t, "label-namespaces.sh"))
 	if err != nil {
