@@ -22,7 +22,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 wind
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
 CONTROL_PLANE ?= $$(cd suites/real/cluster && $(GO) run ./cmd/hark-cluster build)
 
-.PHONY: help test test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
+.PHONY: help test test-rest test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes bench-tool images snapshot
 
 # This shows the targets of daily work, which are those with two # signs.
@@ -30,9 +30,19 @@ help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-17s%s\n", $$1, $$2 }'
 	@echo "CONTRIBUTING.md has the other targets."
 
+# make test leaves out these packages, which take the longest to compile and run, or only use the library.
+SLOW  := ./examples/... ./lessons/... ./internal/controller/authorship ./internal/controller/finalizer \
+	./cmd/hark/internal/engine ./cmd/hark/internal/subcommand/demo/tour \
+	./controllerruntime/example/... ./controllerruntime/production ./controllerruntime/harkctrl/internal/scripted
+QUICK  = $(filter-out $(shell $(GO) list $(SLOW)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) \
+	./suites/repository ./suites/virtual/mutants
+
 # The tests skip go vet, because make lint runs it.
-test: ## the tests of the library, the tool and controllerruntime, with a few seeds of each long run
-	$(GO) test -vet=off -short $(PACKAGES) ./controllerruntime/... $(SUITES)
+test: ## the quick tests of the library, the tool and controllerruntime
+	@$(LESS_GC) $(GO) test -vet=off -short $(QUICK)
+
+test-rest: # the packages that make test leaves out, and the suites, with a few seeds of each long run
+	@$(LESS_GC) $(GO) test -vet=off -short $(SLOW) $(SUITES)
 
 test-all: ## all tests that need no real server or browser, at their full length
 	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./suites/bench/... $(SUITES)
