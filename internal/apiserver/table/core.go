@@ -18,17 +18,19 @@ import (
 // below it returns the cells of an object in the same order. Its parameter m is
 // the metadata of the object.
 
-var podPrinter = newPrinter(podCells,
-	text("Name"),
-	text("Ready"),
-	text("Status"),
-	text("Restarts"),
-	text("Age"),
-	wide("IP"),
-	wide("Node"),
-	wide("Nominated Node"),
-	wide("Readiness Gates"),
-)
+func podPrinter() printer {
+	return newPrinter(podCells,
+		text("Name"),
+		text("Ready"),
+		text("Status"),
+		text("Restarts"),
+		text("Age"),
+		wide("IP"),
+		wide("Node"),
+		wide("Nominated Node"),
+		wide("Readiness Gates"),
+	)
+}
 
 func podCells(pod *corev1.Pod, m metav1.Object) []any {
 	summary := podstatus.Of(pod)
@@ -52,15 +54,17 @@ func podCells(pod *corev1.Pod, m metav1.Object) []any {
 	}
 }
 
-var servicePrinter = newPrinter(serviceCells,
-	text("Name"),
-	text("Type"),
-	text("Cluster-IP"),
-	text("External-IP"),
-	text("Port(s)"),
-	text("Age"),
-	wide("Selector"),
-)
+func servicePrinter() printer {
+	return newPrinter(serviceCells,
+		text("Name"),
+		text("Type"),
+		text("Cluster-IP"),
+		text("External-IP"),
+		text("Port(s)"),
+		text("Age"),
+		wide("Selector"),
+	)
+}
 
 func serviceCells(s *corev1.Service, m metav1.Object) []any {
 	return []any{
@@ -102,18 +106,20 @@ func servicePorts(s *corev1.Service) string {
 	return orNone(strings.Join(ports, ","))
 }
 
-var nodePrinter = newPrinter(nodeCells,
-	text("Name"),
-	text("Status"),
-	text("Roles"),
-	text("Age"),
-	text("Version"),
-	wide("Internal-IP"),
-	wide("External-IP"),
-	wide("OS-Image"),
-	wide("Kernel-Version"),
-	wide("Container-Runtime"),
-)
+func nodePrinter() printer {
+	return newPrinter(nodeCells,
+		text("Name"),
+		text("Status"),
+		text("Roles"),
+		text("Age"),
+		text("Version"),
+		wide("Internal-IP"),
+		wide("External-IP"),
+		wide("OS-Image"),
+		wide("Kernel-Version"),
+		wide("Container-Runtime"),
+	)
+}
 
 func nodeCells(n *corev1.Node, m metav1.Object) []any {
 	info := n.Status.NodeInfo
@@ -171,18 +177,20 @@ func nodeAddress(n *corev1.Node, addressType corev1.NodeAddressType) string {
 	return "<none>"
 }
 
-var eventPrinter = newPrinter(eventCells,
-	text("Last Seen"),
-	text("Type"),
-	text("Reason"),
-	text("Object"),
-	wide("Subobject"),
-	wide("Source"),
-	text("Message"),
-	wide("First Seen"),
-	wide("Count"),
-	wide("Name"),
-)
+func eventPrinter() printer {
+	return newPrinter(eventCells,
+		text("Last Seen"),
+		text("Type"),
+		text("Reason"),
+		text("Object"),
+		wide("Subobject"),
+		wide("Source"),
+		text("Message"),
+		wide("First Seen"),
+		wide("Count"),
+		wide("Name"),
+	)
+}
 
 func eventCells(event *corev1.Event, _ metav1.Object) []any {
 	first, last := eventTimes(event)
@@ -223,17 +231,19 @@ func eventTimes(e *corev1.Event) (first, last metav1.Time) {
 	return first, e.LastTimestamp
 }
 
-var claimPrinter = newPrinter(claimCells,
-	text("Name"),
-	text("Status"),
-	text("Volume"),
-	text("Capacity"),
-	text("Access Modes"),
-	text("StorageClass"),
-	text("VolumeAttributesClass"),
-	text("Age"),
-	wide("VolumeMode"),
-)
+func claimPrinter() printer {
+	return newPrinter(claimCells,
+		text("Name"),
+		text("Status"),
+		text("Volume"),
+		text("Capacity"),
+		text("Access Modes"),
+		text("StorageClass"),
+		text("VolumeAttributesClass"),
+		text("Age"),
+		wide("VolumeMode"),
+	)
+}
 
 func claimCells(claim *corev1.PersistentVolumeClaim, m metav1.Object) []any {
 	// Only a claim that is bound to a volume shows a capacity and access modes.
@@ -272,31 +282,41 @@ var shortAccessModes = map[corev1.PersistentVolumeAccessMode]string{
 	corev1.ReadWriteOncePod: "RWOP",
 }
 
-var namespacePrinter = newPrinter(namespaceCells, text("Name"), text("Status"), text("Age"))
+func namespacePrinter() printer {
+	return newPrinter(namespaceCells, text("Name"), text("Status"), text("Age"))
+}
 
 func namespaceCells(n *corev1.Namespace, m metav1.Object) []any {
 	return []any{n.Name, string(n.Status.Phase), age(m)}
 }
 
-var configMapPrinter = newPrinter(configMapCells, text("Name"), text("Data"), text("Age"))
+func configMapPrinter() printer {
+	return newPrinter(configMapCells, text("Name"), text("Data"), text("Age"))
+}
 
 func configMapCells(c *corev1.ConfigMap, m metav1.Object) []any {
 	return []any{c.Name, int64(len(c.Data) + len(c.BinaryData)), age(m)}
 }
 
-var secretPrinter = newPrinter(secretCells, text("Name"), text("Type"), text("Data"), text("Age"))
+func secretPrinter() printer {
+	return newPrinter(secretCells, text("Name"), text("Type"), text("Data"), text("Age"))
+}
 
 func secretCells(s *corev1.Secret, m metav1.Object) []any {
 	return []any{s.Name, string(s.Type), int64(len(s.Data)), age(m)}
 }
 
-var serviceAccountPrinter = newPrinter(serviceAccountCells, text("Name"), text("Age"))
+func serviceAccountPrinter() printer {
+	return newPrinter(serviceAccountCells, text("Name"), text("Age"))
+}
 
 func serviceAccountCells(s *corev1.ServiceAccount, m metav1.Object) []any {
 	return []any{s.Name, age(m)}
 }
 
-var endpointsPrinter = newPrinter(endpointsCells, text("Name"), text("Endpoints"), text("Age"))
+func endpointsPrinter() printer {
+	return newPrinter(endpointsCells, text("Name"), text("Endpoints"), text("Age"))
+}
 
 func endpointsCells(e *corev1.Endpoints, m metav1.Object) []any {
 	return []any{e.Name, formatEndpoints(e), age(m)}
@@ -316,7 +336,9 @@ func formatEndpoints(e *corev1.Endpoints) string {
 	return joinFirstThree(list, "<none>")
 }
 
-var limitRangePrinter = newPrinter(limitRangeCells, text("Name"), date("Created At"))
+func limitRangePrinter() printer {
+	return newPrinter(limitRangeCells, text("Name"), date("Created At"))
+}
 
 func limitRangeCells(l *corev1.LimitRange, m metav1.Object) []any {
 	return []any{l.Name, creationTime(m)}

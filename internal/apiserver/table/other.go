@@ -19,13 +19,15 @@ import (
 // columns of a kind, and the function below it returns the cells of an object
 // in the same order. Its parameter m is the metadata of the object.
 
-var endpointSlicePrinter = newPrinter(endpointSliceCells,
-	text("Name"),
-	text("AddressType"),
-	text("Ports"),
-	text("Endpoints"),
-	text("Age"),
-)
+func endpointSlicePrinter() printer {
+	return newPrinter(endpointSliceCells,
+		text("Name"),
+		text("AddressType"),
+		text("Ports"),
+		text("Endpoints"),
+		text("Age"),
+	)
+}
 
 func endpointSliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
 	var ports, addresses []string
@@ -47,14 +49,16 @@ func endpointSliceCells(s *discoveryv1.EndpointSlice, m metav1.Object) []any {
 	}
 }
 
-var ingressPrinter = newPrinter(ingressCells,
-	text("Name"),
-	text("Class"),
-	text("Hosts"),
-	text("Address"),
-	text("Ports"),
-	text("Age"),
-)
+func ingressPrinter() printer {
+	return newPrinter(ingressCells,
+		text("Name"),
+		text("Class"),
+		text("Hosts"),
+		text("Address"),
+		text("Ports"),
+		text("Age"),
+	)
+}
 
 func ingressCells(ingress *networkingv1.Ingress, m metav1.Object) []any {
 	var addresses []string
@@ -91,58 +95,72 @@ func ingressHosts(ingress *networkingv1.Ingress) string {
 	return cmp.Or(strings.Join(hosts, ","), "*")
 }
 
-var networkPolicyPrinter = newPrinter(networkPolicyCells,
-	text("Name"),
-	text("Pod-Selector"),
-	text("Age"),
-)
+func networkPolicyPrinter() printer {
+	return newPrinter(networkPolicyCells,
+		text("Name"),
+		text("Pod-Selector"),
+		text("Age"),
+	)
+}
 
 func networkPolicyCells(n *networkingv1.NetworkPolicy, m metav1.Object) []any {
 	return []any{n.Name, metav1.FormatLabelSelector(&n.Spec.PodSelector), age(m)}
 }
 
-var rolePrinter = newPrinter(roleCells, text("Name"), date("Created At"))
+func rolePrinter() printer {
+	return newPrinter(roleCells, text("Name"), date("Created At"))
+}
 
 func roleCells(r *rbacv1.Role, m metav1.Object) []any {
 	return []any{r.Name, creationTime(m)}
 }
 
-var clusterRolePrinter = newPrinter(clusterRoleCells, text("Name"), date("Created At"))
+func clusterRolePrinter() printer {
+	return newPrinter(clusterRoleCells, text("Name"), date("Created At"))
+}
 
 func clusterRoleCells(r *rbacv1.ClusterRole, m metav1.Object) []any {
 	return []any{r.Name, creationTime(m)}
 }
 
-var roleBindingPrinter = newPrinter(roleBindingCells, text("Name"), text("Role"), text("Age"))
+func roleBindingPrinter() printer {
+	return newPrinter(roleBindingCells, text("Name"), text("Role"), text("Age"))
+}
 
 func roleBindingCells(b *rbacv1.RoleBinding, m metav1.Object) []any {
 	return []any{b.Name, b.RoleRef.Kind + "/" + b.RoleRef.Name, age(m)}
 }
 
-var clusterRoleBindingPrinter = newPrinter(clusterRoleBindingCells,
-	text("Name"),
-	text("Role"),
-	text("Age"),
-)
+func clusterRoleBindingPrinter() printer {
+	return newPrinter(clusterRoleBindingCells,
+		text("Name"),
+		text("Role"),
+		text("Age"),
+	)
+}
 
 func clusterRoleBindingCells(b *rbacv1.ClusterRoleBinding, m metav1.Object) []any {
 	return []any{b.Name, b.RoleRef.Kind + "/" + b.RoleRef.Name, age(m)}
 }
 
-var leasePrinter = newPrinter(leaseCells, text("Name"), text("Holder"), text("Age"))
+func leasePrinter() printer {
+	return newPrinter(leaseCells, text("Name"), text("Holder"), text("Age"))
+}
 
 func leaseCells(l *coordinationv1.Lease, m metav1.Object) []any {
 	return []any{l.Name, deref(l.Spec.HolderIdentity, ""), age(m)}
 }
 
-var storageClassPrinter = newPrinter(storageClassCells,
-	text("Name"),
-	text("Provisioner"),
-	text("ReclaimPolicy"),
-	text("VolumeBindingMode"),
-	text("AllowVolumeExpansion"),
-	text("Age"),
-)
+func storageClassPrinter() printer {
+	return newPrinter(storageClassCells,
+		text("Name"),
+		text("Provisioner"),
+		text("ReclaimPolicy"),
+		text("VolumeBindingMode"),
+		text("AllowVolumeExpansion"),
+		text("Age"),
+	)
+}
 
 func storageClassCells(s *storagev1.StorageClass, m metav1.Object) []any {
 	name := s.Name
@@ -159,13 +177,15 @@ func storageClassCells(s *storagev1.StorageClass, m metav1.Object) []any {
 	}
 }
 
-var podDisruptionBudgetPrinter = newPrinter(podDisruptionBudgetCells,
-	text("Name"),
-	text("Min Available"),
-	text("Max Unavailable"),
-	integer("Allowed Disruptions"),
-	text("Age"),
-)
+func podDisruptionBudgetPrinter() printer {
+	return newPrinter(podDisruptionBudgetCells,
+		text("Name"),
+		text("Min Available"),
+		text("Max Unavailable"),
+		integer("Allowed Disruptions"),
+		text("Age"),
+	)
+}
 
 func podDisruptionBudgetCells(b *policyv1.PodDisruptionBudget, m metav1.Object) []any {
 	return []any{

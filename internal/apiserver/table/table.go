@@ -2,6 +2,7 @@ package table
 
 import (
 	"reflect"
+	"sync"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -22,7 +23,7 @@ type printer struct {
 
 // newPrinter returns a printer for objects of type T. cells must return one
 // value for each of the columns, in their order. A new printer must be added to
-// the variable printers, or it is not used.
+// allPrinters, or it is not used.
 func newPrinter[T runtime.Object](cells func(T, metav1.Object) []any, columns ...column) printer {
 	return printer{
 		objectType: reflect.TypeFor[T](),
@@ -69,42 +70,57 @@ func (c column) definition() metav1.TableColumnDefinition {
 	return definition
 }
 
-// printers holds the printers of the built-in kinds by their pointer types.
-var printers = indexByType(
-	// In core.go.
-	claimPrinter,
-	configMapPrinter,
-	endpointsPrinter,
-	eventPrinter,
-	limitRangePrinter,
-	namespacePrinter,
-	nodePrinter,
-	podPrinter,
-	secretPrinter,
-	servicePrinter,
-	serviceAccountPrinter,
+// printers holds the printers of the built-in kinds by their pointer types. Neither it nor any
+// printer has an initializer, because every program that imports Hark would then link them all.
+var printers struct {
+	once   sync.Once
+	byType map[reflect.Type]printer
+}
 
-	// In workload.go.
-	cronJobPrinter,
-	daemonSetPrinter,
-	deploymentPrinter,
-	jobPrinter,
-	replicaSetPrinter,
-	replicationControllerPrinter,
-	statefulSetPrinter,
+// printerOf returns the printer for an object of a built-in kind.
+func printerOf(obj runtime.Object) (p printer, found bool) {
+	printers.once.Do(func() { printers.byType = allPrinters() })
+	p, found = printers.byType[reflect.TypeOf(obj)]
+	return p, found
+}
 
-	// In other.go.
-	clusterRolePrinter,
-	clusterRoleBindingPrinter,
-	endpointSlicePrinter,
-	ingressPrinter,
-	leasePrinter,
-	networkPolicyPrinter,
-	podDisruptionBudgetPrinter,
-	rolePrinter,
-	roleBindingPrinter,
-	storageClassPrinter,
-)
+func allPrinters() map[reflect.Type]printer {
+	return indexByType(
+		// In core.go.
+		claimPrinter(),
+		configMapPrinter(),
+		endpointsPrinter(),
+		eventPrinter(),
+		limitRangePrinter(),
+		namespacePrinter(),
+		nodePrinter(),
+		podPrinter(),
+		secretPrinter(),
+		servicePrinter(),
+		serviceAccountPrinter(),
+
+		// In workload.go.
+		cronJobPrinter(),
+		daemonSetPrinter(),
+		deploymentPrinter(),
+		jobPrinter(),
+		replicaSetPrinter(),
+		replicationControllerPrinter(),
+		statefulSetPrinter(),
+
+		// In other.go.
+		clusterRolePrinter(),
+		clusterRoleBindingPrinter(),
+		endpointSlicePrinter(),
+		ingressPrinter(),
+		leasePrinter(),
+		networkPolicyPrinter(),
+		podDisruptionBudgetPrinter(),
+		rolePrinter(),
+		roleBindingPrinter(),
+		storageClassPrinter(),
+	)
+}
 
 func indexByType(all ...printer) map[reflect.Type]printer {
 	index := map[reflect.Type]printer{}
@@ -126,7 +142,7 @@ func Columns(k *kind.Kind) []metav1.TableColumnDefinition {
 	}
 
 	columns := nameAndAge
-	if p, found := printers[reflect.TypeOf(k.New())]; found {
+	if p, found := printerOf(k.New()); found {
 		columns = p.columns
 	}
 
@@ -143,7 +159,7 @@ func Cells(k *kind.Kind, obj runtime.Object, m metav1.Object) []any {
 	if len(k.Columns) > 0 {
 		return customCells(k, obj, m)
 	}
-	if p, found := printers[reflect.TypeOf(obj)]; found {
+	if p, found := printerOf(obj); found {
 		return p.cells(obj, m)
 	}
 	return []any{m.GetName(), age(m)}

@@ -17,16 +17,18 @@ import (
 // returns the cells of an object in the same order. Its parameter m is the
 // metadata of the object.
 
-var deploymentPrinter = newPrinter(deploymentCells,
-	text("Name"),
-	text("Ready"),
-	text("Up-to-date"),
-	text("Available"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-	wide("Selector"),
-)
+func deploymentPrinter() printer {
+	return newPrinter(deploymentCells,
+		text("Name"),
+		text("Ready"),
+		text("Up-to-date"),
+		text("Available"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+		wide("Selector"),
+	)
+}
 
 func deploymentCells(d *appsv1.Deployment, m metav1.Object) []any {
 	names, images := containerNamesAndImages(&d.Spec.Template)
@@ -42,16 +44,18 @@ func deploymentCells(d *appsv1.Deployment, m metav1.Object) []any {
 	}
 }
 
-var replicaSetPrinter = newPrinter(replicaSetCells,
-	text("Name"),
-	integer("Desired"),
-	integer("Current"),
-	integer("Ready"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-	wide("Selector"),
-)
+func replicaSetPrinter() printer {
+	return newPrinter(replicaSetCells,
+		text("Name"),
+		integer("Desired"),
+		integer("Current"),
+		integer("Ready"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+		wide("Selector"),
+	)
+}
 
 func replicaSetCells(r *appsv1.ReplicaSet, m metav1.Object) []any {
 	names, images := containerNamesAndImages(&r.Spec.Template)
@@ -67,16 +71,18 @@ func replicaSetCells(r *appsv1.ReplicaSet, m metav1.Object) []any {
 	}
 }
 
-var replicationControllerPrinter = newPrinter(replicationControllerCells,
-	text("Name"),
-	integer("Desired"),
-	integer("Current"),
-	integer("Ready"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-	wide("Selector"),
-)
+func replicationControllerPrinter() printer {
+	return newPrinter(replicationControllerCells,
+		text("Name"),
+		integer("Desired"),
+		integer("Current"),
+		integer("Ready"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+		wide("Selector"),
+	)
+}
 
 func replicationControllerCells(r *corev1.ReplicationController, m metav1.Object) []any {
 	// Unlike in the other kinds, the template is optional here.
@@ -96,13 +102,15 @@ func replicationControllerCells(r *corev1.ReplicationController, m metav1.Object
 	}
 }
 
-var statefulSetPrinter = newPrinter(statefulSetCells,
-	text("Name"),
-	text("Ready"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-)
+func statefulSetPrinter() printer {
+	return newPrinter(statefulSetCells,
+		text("Name"),
+		text("Ready"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+	)
+}
 
 func statefulSetCells(s *appsv1.StatefulSet, m metav1.Object) []any {
 	names, images := containerNamesAndImages(&s.Spec.Template)
@@ -115,19 +123,21 @@ func statefulSetCells(s *appsv1.StatefulSet, m metav1.Object) []any {
 	}
 }
 
-var daemonSetPrinter = newPrinter(daemonSetCells,
-	text("Name"),
-	integer("Desired"),
-	integer("Current"),
-	integer("Ready"),
-	integer("Up-to-date"),
-	integer("Available"),
-	text("Node Selector"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-	wide("Selector"),
-)
+func daemonSetPrinter() printer {
+	return newPrinter(daemonSetCells,
+		text("Name"),
+		integer("Desired"),
+		integer("Current"),
+		integer("Ready"),
+		integer("Up-to-date"),
+		integer("Available"),
+		text("Node Selector"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+		wide("Selector"),
+	)
+}
 
 func daemonSetCells(d *appsv1.DaemonSet, m metav1.Object) []any {
 	names, images := containerNamesAndImages(&d.Spec.Template)
@@ -146,16 +156,18 @@ func daemonSetCells(d *appsv1.DaemonSet, m metav1.Object) []any {
 	}
 }
 
-var jobPrinter = newPrinter(jobCells,
-	text("Name"),
-	text("Status"),
-	text("Completions"),
-	text("Duration"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-	wide("Selector"),
-)
+func jobPrinter() printer {
+	return newPrinter(jobCells,
+		text("Name"),
+		text("Status"),
+		text("Completions"),
+		text("Duration"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+		wide("Selector"),
+	)
+}
 
 func jobCells(job *batchv1.Job, m metav1.Object) []any {
 	names, images := containerNamesAndImages(&job.Spec.Template)
@@ -223,18 +235,20 @@ func jobDuration(job *batchv1.Job) string {
 	return duration.HumanDuration(end.Sub(job.Status.StartTime.Time))
 }
 
-var cronJobPrinter = newPrinter(cronJobCells,
-	text("Name"),
-	text("Schedule"),
-	text("Timezone"),
-	boolean("Suspend"),
-	integer("Active"),
-	text("Last Schedule"),
-	text("Age"),
-	wide("Containers"),
-	wide("Images"),
-	wide("Selector"),
-)
+func cronJobPrinter() printer {
+	return newPrinter(cronJobCells,
+		text("Name"),
+		text("Schedule"),
+		text("Timezone"),
+		boolean("Suspend"),
+		integer("Active"),
+		text("Last Schedule"),
+		text("Age"),
+		wide("Containers"),
+		wide("Images"),
+		wide("Selector"),
+	)
+}
 
 func cronJobCells(c *batchv1.CronJob, m metav1.Object) []any {
 	names, images := containerNamesAndImages(&c.Spec.JobTemplate.Spec.Template)
