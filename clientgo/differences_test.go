@@ -249,7 +249,10 @@ func getA(w *contract.World) *corev1.ConfigMap {
 }
 
 func defaultInHandler(w *contract.World) {
-	w.Add(cache.ResourceEventHandlerFuncs{AddFunc: setDefault})
+	w.Add(cache.ResourceEventHandlerFuncs{AddFunc: func(object any) {
+		time.Sleep(time.Millisecond) // or the detector might be reading the map, as it does each second
+		setDefault(object)
+	}})
 	w.Start()
 }
 

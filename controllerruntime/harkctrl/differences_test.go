@@ -347,9 +347,15 @@ func TestMutation_isFoundByTheDetector(t *testing.T) {
 // place, and adds the value that Reconcile ends up with to world.seen.
 func (w *world) startDefaulting(place string) {
 	setDefaultIn := func(here string, object any) {
-		if here == place {
-			object.(client.Object).GetLabels()["v"] = "default"
+		if here != place {
+			return
 		}
+
+		// The detector reads the map each second, from when the transform has returned.
+		if here != "transform" {
+			time.Sleep(time.Millisecond)
+		}
+		object.(client.Object).GetLabels()["v"] = "default"
 	}
 	transform := func(object any) (any, error) {
 		setDefaultIn("transform", object)
