@@ -342,4 +342,8 @@ var beyondSimulation = map[string]string{
 	"routine-work-starves":        "internal/workqueue",
 	"tombstone-outlives-restore":  informer + "store",
 	"valid-ignores-clock":         "internal/election",
+	"cancelled-cleanup-completes": "internal/controller/finalizer",
+	"reads-outlive-key":           "internal/reads",
+	"taken-object-stays-shared":   "internal/encoding/decoded",
+	"reference-to-part-forgotten": "internal/controller",
 }
