@@ -54,7 +54,8 @@ func NewHarkProcess(
 	managerOptions := hark.ManagerOptions{Logger: o.Logger}
 	if o.LeaderElection {
 		election := replicas.Options{Namespace: metav1.NamespaceDefault, Name: leaseName}
-		if managerOptions.Replicas, err = replicas.New(kubeClient, election); err != nil {
+		managerOptions.Replicas, err = replicas.New(kubeClient, election)
+		if err != nil {
 			return nil, err
 		}
 	}
