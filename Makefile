@@ -7,6 +7,8 @@ SEEDS    ?= 10000
 SEED     ?= $(HARK_SEED)
 DURATION ?= 5m
 ROUNDS   ?= 3
+# These groups of the benchmark take minutes for a round, or run in virtual time. The README shows none of them.
+ONCE     ?= tuned-peak|cpu-slow|cpu-lists-large|dropin-(idle|resync|kubernetes)|wrapper|^pods|order
 # The latest release, which is newer than the one that the modules require.
 CLIENT_GO ?= v0.38.0
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
@@ -173,7 +175,7 @@ vuln: # known vulnerabilities in the dependencies
 
 bench: ## Hark beside its peers; writes suites/bench/results.md and the tables of the docs; ROUNDS=3, ROWS=REGEXP for some groups
 	.ci/with-client-go $(CLIENT_GO) $(GO) build -o bin/bench-client-go ./suites/bench
-	$(GO) run ./suites/bench -client-go "$(CURDIR)/bin/bench-client-go" -rounds $(ROUNDS) -rows '$(ROWS)' \
+	$(GO) run ./suites/bench -client-go "$(CURDIR)/bin/bench-client-go" -rounds $(ROUNDS) -once '$(ONCE)' -rows '$(ROWS)' \
 		-doc suites/bench/results.md -timelines suites/bench/chart/timelines
 	$(GO) run ./suites/bench readme .
 	$(GO) run ./suites/bench/chart

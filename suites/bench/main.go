@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
+	"strconv"
 	"syscall"
 
 	"github.com/go-logr/logr"
@@ -98,7 +100,11 @@ func benchmark(args []string) error {
 // it prints the tables to standard error, because measuring again would take
 // long.
 func updateDoc(o *options, lines []report.Line) error {
-	text := fmt.Sprintf("%s. Rounds: %d.\n\n%s", process.DescribeMachine(), o.rounds, report.Table(lines))
+	rounds := strconv.Itoa(o.rounds)
+	if o.rounds > 1 && slices.ContainsFunc(o.groups, func(g rows.Group) bool { return g.IsMeasuredOnce }) {
+		rounds += ", or 1 for some slow rows"
+	}
+	text := fmt.Sprintf("%s. Rounds: %s.\n\n%s", process.DescribeMachine(), rounds, report.Table(lines))
 
 	var err error
 	if o.keepOtherRows {

@@ -127,6 +127,7 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 
 	for want, args := range map[string][]string{
 		"-rows: error parsing":    {"-rows", "("},
+		"-once: error parsing":    {"-once", "("},
 		"none of dropin-relist, ": {"-rows", "nosuch"},
 		"kubectl get pods":        {"-objects", plain},
 		"is repeated": {
@@ -144,6 +145,24 @@ func TestParse_rejectsInvalidArguments(t *testing.T) {
 
 	if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(left) != 2 {
 		t.Errorf("parse created files: %v, %v", left, err)
+	}
+}
+
+func TestAll_givesOneRoundToTheGroupsOfOnce(t *testing.T) {
+	o, err := parse([]string{"-quick", "-rounds", "2", "-rows", "burst-(leases|events)", "-once", "leases"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var progress strings.Builder
+	r := rows.Runner{Program: must.Get(os.Executable()), Rounds: o.rounds, Log: &progress}
+	if _, err := r.All(t.Context(), o.groups, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+
+	leases, events, _ := strings.Cut(progress.String(), "the group cpu-burst-leases")
+	if !strings.Contains(leases, "round 1 of 1") || !strings.Contains(events, "round 2 of 2") {
+		t.Errorf("want one round for Leases and two for Events, but the progress is\n%s", &progress)
 	}
 }
 

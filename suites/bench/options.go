@@ -36,6 +36,8 @@ func parse(args []string) (*options, error) {
 		"how many times each side is measured; 0 means 3, or 1 with -quick")
 	match := flags.String("rows", "",
 		"measure only the groups of rows that match this regular expression")
+	once := flags.String("once", "",
+		"give only one round to the groups that match this regular expression")
 	objects := flags.String("objects", "",
 		"measure the objects in this `file`, from: kubectl get pods -A -o json --show-managed-fields")
 	clientGo := flags.String("client-go", "",
@@ -62,6 +64,9 @@ func parse(args []string) (*options, error) {
 	groups, err := loadGroups(scale, *objects)
 	if err != nil {
 		return nil, fmt.Errorf("-objects: %w", err)
+	}
+	if err := measureOnce(groups, *once); err != nil {
+		return nil, fmt.Errorf("-once: %w", err)
 	}
 	groups, err = selectGroups(groups, *match)
 	if err != nil {
@@ -119,6 +124,23 @@ func selectGroups(groups []rows.Group, match string) ([]rows.Group, error) {
 		return nil, fmt.Errorf("%q matches none of %s", match, strings.Join(names, ", "))
 	}
 	return selected, nil
+}
+
+// measureOnce marks the groups whose names match a regular expression, and none
+// if it is "".
+func measureOnce(groups []rows.Group, match string) error {
+	if match == "" {
+		return nil
+	}
+	pattern, err := regexp.Compile(match)
+	if err != nil {
+		return err
+	}
+
+	for i := range groups {
+		groups[i].IsMeasuredOnce = pattern.MatchString(groups[i].Name)
+	}
+	return nil
 }
 
 // prepareOutput creates the directories for the output, and checks that the

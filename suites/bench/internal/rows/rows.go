@@ -73,6 +73,8 @@ type Group struct {
 	rows    []row
 	// isCharted says that the sides record their memory over time.
 	isCharted bool
+	// IsMeasuredOnce limits the group to one round, whatever Runner.Rounds says.
+	IsMeasuredOnce bool
 }
 
 // sides returns the names of the sides that the rows compare.
@@ -99,8 +101,13 @@ func (r *Runner) All(ctx context.Context, groups []Group, out io.Writer) ([]repo
 			g.job.Timelines = r.Timelines
 		}
 
+		runner := *r
+		if g.IsMeasuredOnce {
+			runner.Rounds = 1
+		}
+
 		began := time.Now()
-		measured, err := g.measure(r, ctx, g.sides(), g.job)
+		measured, err := g.measure(&runner, ctx, g.sides(), g.job)
 		if ctx.Err() != nil {
 			return all, context.Cause(ctx)
 		}
