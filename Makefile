@@ -32,10 +32,12 @@ help:
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{ printf "%-17s%s\n", $$1, $$2 }'
 	@echo "CONTRIBUTING.md has the other targets."
 
-# make test leaves out these packages, which take the longest to compile and run, or only use the library.
-SLOW  := ./examples/... ./lessons/... ./internal/controller/authorship ./internal/controller/finalizer \
-	./cmd/hark/internal/engine ./cmd/hark/internal/subcommand/demo/tour \
-	./controllerruntime/example/... ./controllerruntime/production ./controllerruntime/harkctrl/internal/scripted
+# make test leaves out these packages, which take the longest to compile and run, only use the library, or only serve tests.
+# The tests of writes, renew, election and factory make Go compile most of the library again.
+SLOW  := ./examples/... ./lessons/... ./harktest/... ./clientgo/harkinformers/internal/generate ./observe/tracing \
+	$(addprefix ./internal/,apiserver/... client/renew controller/authorship controller/finalizer dash election factory testing/... writes) \
+	$(addprefix ./cmd/hark/internal/,engine root subcommand/demo/tour tracing) \
+	$(addprefix ./controllerruntime/,example/... production harkctrl/internal/scripted)
 QUICK  = $(filter-out $(shell $(GO) list $(SLOW)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) \
 	./suites/repository ./suites/virtual/mutants
 
