@@ -35,18 +35,24 @@ type listFailures struct {
 	// leavesNextToClient is cleared by takeTurnOfClient.
 	leavesNextToClient bool
 
+	// isTurnOfClient says that client-go reads all pages of the current list.
+	isTurnOfClient bool
+
 	// mayBeOwnFault says that client-go might not have failed to read the current list.
 	mayBeOwnFault bool
 
 	slowLists int // see maxSlowLists
 }
 
-// takeTurnOfClient is called before each list, and returns true if client-go must read it.
-func (f *listFailures) takeTurnOfClient() bool {
-	isTurn := f.leavesNextToClient
-	f.leavesNextToClient = false
+// takeTurnOfClient is called before each page of a list, and returns true if client-go must
+// read it. A turn lasts for the whole list, because a failure of any page starts that again.
+func (f *listFailures) takeTurnOfClient(isFirstPage bool) bool {
+	if isFirstPage {
+		f.isTurnOfClient = f.leavesNextToClient
+		f.leavesNextToClient = false
+	}
 	f.mayBeOwnFault = false
-	return isTurn
+	return f.isTurnOfClient
 }
 
 // noteUnreadable records that the informer cannot read the content of a list.
@@ -54,8 +60,8 @@ func (f *listFailures) noteUnreadable() {
 	*f = listFailures{leavesNextToClient: true, mayBeOwnFault: true}
 }
 
-// noteEnd records why a list has ended. err is io.EOF if it is complete.
-func (f *listFailures) noteEnd(err error, body *listBody) {
+// noteEnd records why a page has ended. err is io.EOF if it is complete.
+func (f *listFailures) noteEnd(err error, body *listBody, isLastPage bool) {
 	_, isMalformed := errors.AsType[*wire.Error](err)
 	isCutOff := body.hasFailed.Load() || errors.Is(err, io.ErrUnexpectedEOF)
 	switch {
@@ -67,7 +73,7 @@ func (f *listFailures) noteEnd(err error, body *listBody) {
 
 		// The client's own timeout is sure to recur.
 		f.leavesNextToClient = f.slowLists >= maxSlowLists || errors.Is(err, os.ErrDeadlineExceeded)
-	default:
+	case isLastPage || !errors.Is(err, io.EOF):
 		f.slowLists = 0
 	}
 }

@@ -17,17 +17,37 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// putMegabytes stores objects of 1 KB, and lets the World's clients get them uncompressed.
+// paging has the lengths of a list's pages. The zero value leaves them to the client.
+type paging struct{ first, later int }
+
+// impose returns a request for a page of the wanted length.
+func (p paging) impose(r *http.Request) *http.Request {
+	query := r.URL.Query()
+	if p == (paging{}) || query.Has("watch") {
+		return r
+	}
+
+	query.Del("resourceVersion") // with "0", a server may ignore the limit
+	query.Set("limit", fmt.Sprint(p.first))
+	if query.Has("continue") {
+		query.Set("limit", fmt.Sprint(p.later))
+	}
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = query.Encode()
+	return r
+}
+
+// putMegabyte stores objects of 1 KB, and lets the World's clients get them uncompressed.
 // wrapBody may replace the body of each ordinary list.
-func putMegabytes(w *contract.World, megabytes int, wrapBody func(io.ReadCloser) io.ReadCloser) {
-	for n := range 1000 * megabytes {
+func putMegabyte(w *contract.World, pages paging, wrapBody func(io.ReadCloser) io.ReadCloser) {
+	for n := range 1000 {
 		rig.Must(w, w.Server.Put(rig.ConfigMap(fmt.Sprint("o", n), "text", strings.Repeat("a", 1000))))
 	}
 
 	config := w.Server.Config()
 	config.DisableCompression = true
 	config.Wrap(flaky.Intercept(func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-		response, err := next.RoundTrip(r)
+		response, err := next.RoundTrip(pages.impose(r))
 		if err == nil && !r.URL.Query().Has("watch") {
 			response.Body = wrapBody(response.Body)
 		}
@@ -56,7 +76,7 @@ func TestList_isReadWhileItArrivesAfterOneWasCutOff(t *testing.T) {
 		var transformed atomic.Int32
 		var overlaps [2]atomic.Bool
 		var lists atomic.Int32
-		putMegabytes(w, 1, func(body io.ReadCloser) io.ReadCloser {
+		putMegabyte(w, paging{}, func(body io.ReadCloser) io.ReadCloser {
 			list, before := lists.Add(1)-1, transformed.Load()
 			return watchedBody{body, func() error {
 				overlaps[list].Store(transformed.Load() > before)
@@ -81,28 +101,38 @@ func TestList_isReadWhileItArrivesAfterOneWasCutOff(t *testing.T) {
 
 // client-go takes the whole response before it calls the transform, so it meets no such limit.
 func TestList_succeedsIfOnlyTheTransformExceedsTheTimeoutOfAProxy(t *testing.T) {
-	contract.OnBoth(t, contract.Plain[1:], func(w *contract.World) {
-		putMegabytes(w, 1, func(body io.ReadCloser) io.ReadCloser {
-			began := time.Now()
-			return watchedBody{body, func() error {
-				if time.Since(began) > 5*time.Second {
-					return io.ErrUnexpectedEOF
-				}
-				return nil
-			}}
+	for name, pages := range map[string]paging{
+		"one page":           {},
+		"two pages":          {first: 500, later: 500},
+		"a short first page": {first: 10, later: 1000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			contract.OnBoth(t, contract.Plain[1:], func(w *contract.World) { expectSyncWithASlowTransform(w, pages) })
 		})
-		rig.Must(w, w.Informer.SetTransform(func(object any) (any, error) {
-			time.Sleep(20 * time.Millisecond)
-			return object, nil
-		}))
-		var errs contract.Record
-		rig.Must(w, w.Informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) { errs.Add("%v", err) }))
+	}
+}
 
-		w.Start()
-		select {
-		case <-w.Informer.HasSyncedChecker().Done():
-		case <-time.After(5 * time.Minute):
-		}
-		contract.Expect(w, "true []", w.Informer.HasSynced(), errs.Take())
+func expectSyncWithASlowTransform(w *contract.World, pages paging) {
+	putMegabyte(w, pages, func(body io.ReadCloser) io.ReadCloser {
+		began := time.Now()
+		return watchedBody{body, func() error {
+			if time.Since(began) > 5*time.Second {
+				return io.ErrUnexpectedEOF
+			}
+			return nil
+		}}
 	})
+	rig.Must(w, w.Informer.SetTransform(func(object any) (any, error) {
+		time.Sleep(40 * time.Millisecond)
+		return object, nil
+	}))
+	var errs contract.Record
+	rig.Must(w, w.Informer.SetWatchErrorHandler(func(_ *cache.Reflector, err error) { errs.Add("%v", err) }))
+
+	w.Start()
+	select {
+	case <-w.Informer.HasSyncedChecker().Done():
+	case <-time.After(5 * time.Minute):
+	}
+	contract.Expect(w, "true []", w.Informer.HasSynced(), errs.Take())
 }

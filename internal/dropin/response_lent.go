@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"reflect"
 	"time"
@@ -97,7 +98,8 @@ func (l *encodedItems) decode(f *frame) {
 func (l *encodedItems) next() (receivedObject, error) {
 	f := l.frames.next()
 	if f.err != nil {
-		l.source.listFailures.noteEnd(f.err, l.body)
+		isLastPage := errors.Is(f.err, io.EOF) && l.reader.Meta().Continue == ""
+		l.source.listFailures.noteEnd(f.err, l.body, isLastPage)
 		return receivedObject{}, f.err
 	}
 	received := f.received
