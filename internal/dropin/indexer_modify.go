@@ -2,7 +2,9 @@ package dropin
 
 import (
 	"maps"
+	"runtime"
 	"slices"
+	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/tools/cache"
@@ -47,8 +49,11 @@ func (x indexer) wrap(obj any) (*wire.Object, error) {
 	if err != nil {
 		return nil, cache.KeyError{Obj: obj, Err: err}
 	}
-	x.informer.hasUsersValues.Store(true)
-	return flat.Wrap(flat.HeaderOf(metadata), obj), nil
+	object := flat.Wrap(flat.HeaderOf(metadata), obj)
+
+	x.informer.usersValues.Add(1)
+	runtime.AddCleanup(object, func(count *atomic.Int64) { count.Add(-1) }, x.informer.usersValues)
+	return object, nil
 }
 
 // Delete removes the object with the key of obj, which may be a

@@ -86,7 +86,7 @@ func (i *SharedIndexInformer) Select(
 	// Narrow appends terms for the label indexes. Clip keeps it from writing to
 	// the caller's slice.
 	const anyNamespace = ""
-	if !i.hasUsersValues.Load() {
+	if i.usersValues.Load() == 0 {
 		terms = i.labelIndexes.Narrow(i.core, anyNamespace, slices.Clip(terms), &s.query)
 	}
 

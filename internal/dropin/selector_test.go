@@ -3,10 +3,12 @@ package dropin_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/gocampus/hark/internal/testing/contract"
+	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -57,8 +59,36 @@ func TestLister_findsAnAddedObjectByItsPresentLabels(t *testing.T) {
 		rig.Must(w, w.Store.Add(added))
 		contract.Expect(w, "[added=old]", contract.ShowAll(w.Lister.List(withValue("old"))))
 
+		heaptest.Collect() // which must not make the informer forget that it has such an object
 		added.Labels["v"] = "new"
 		contract.Expect(w, "[] [added=new]",
 			contract.ShowAll(w.Lister.List(withValue("old"))), contract.ShowAll(w.Lister.List(withValue("new"))))
 	})
+}
+
+// A program may put the result of a write into the store, where the watch soon replaces it.
+func TestLister_usesTheIndexAgainOnceAnAddedObjectIsReplaced(t *testing.T) {
+	const objects = 2000
+
+	// The server has stopped when the list is measured, so nothing else allocates.
+	var list func()
+	synctest.Test(t, func(t *testing.T) {
+		w := contract.NewWorld(t, contract.Plain[0], contract.HarkByWrap)
+		w.Build("", nil)
+		for n := range objects {
+			rig.Must(w, w.Server.Put(contract.Object(fmt.Sprint("o", n, "=", n))))
+		}
+		w.Start()
+
+		rig.Must(w, w.Store.Update(contract.Object("o1=written")))
+		w.Put("o1=watched")
+		synctest.Wait()
+		list = func() { must.Get(w.Lister.List(withValue("none"))) }
+	})
+
+	heaptest.Collect()
+	list() // this builds the index
+	if got := heaptest.Allocated(list); got >= 8*objects {
+		t.Errorf("an empty list allocates %d bytes, which is a pointer for each object", got)
+	}
 }
