@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"reflect"
+	goruntime "runtime"
 	"slices"
 	"strings"
 
@@ -93,7 +94,7 @@ func (c *harkCache) tryGet(
 
 	gvk, _ := apiutil.GVKForObject(into, c.options.Scheme) // the stock cache has found it
 	isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) || c.sharesObjects(gvk, key.Namespace)
-	value := valueOf(i, gvk, object, isShared, decoded.NoList)
+	value, _ := valueOf(i, gvk, object, isShared, decoded.NoList)
 
 	if reflect.TypeOf(value) != reflect.TypeOf(into) {
 		return false
@@ -105,26 +106,27 @@ func (c *harkCache) tryGet(
 // valueOf returns the decoded object for a read, which is a copy unless isShared
 // is set. It returns nil if a transform has turned the object into something
 // other than a runtime.Object. listLength is the number of objects that the read
-// returns, or decoded.NoList for a Get.
+// returns, or decoded.NoList for a Get. For original, see the informer's Copy.
 func valueOf(
 	i *dropin.SharedIndexInformer,
 	gvk schema.GroupVersionKind,
 	object *wire.Object,
 	isShared bool,
 	listLength int,
-) runtime.Object {
+) (value runtime.Object, original any) {
 	if isShared {
-		value, _ := i.Read(object, listLength).(runtime.Object)
-		return value
+		value, _ = i.Read(object, listLength).(runtime.Object)
+		return value, nil
 	}
 
 	// Like the stock reader, set the kind only on a copy. A shared value must not
 	// be modified.
-	value, ok := i.Copy(object, listLength).(runtime.Object)
+	copied, original := i.Copy(object, listLength)
+	value, ok := copied.(runtime.Object)
 	if ok {
 		value.GetObjectKind().SetGroupVersionKind(gvk)
 	}
-	return value
+	return value, original
 }
 
 // List implements client.Reader.
@@ -156,11 +158,28 @@ func (c *harkCache) List(
 		}
 	}
 
-	items, isDone := c.tryList(call, informers, gvk, terms, o)
+	items, originals, isDone := c.tryList(call, informers, gvk, terms, o)
 	if !isDone {
 		return c.Cache.List(ctx, into, options...)
 	}
-	return setItems(into, items)
+	if err := setItems(into, items); err != nil {
+		return err
+	}
+	return keepAliveWithItems(into, originals)
+}
+
+// keepAliveWithItems keeps the originals of a list's copies from being freed before its items.
+// The next list would otherwise decode all strings again while this one still holds them.
+func keepAliveWithItems(list client.ObjectList, originals []any) error {
+	if len(originals) == 0 {
+		return nil
+	}
+	items, err := meta.GetItemsPtr(list)
+	if err != nil {
+		return err
+	}
+	goruntime.AddCleanup((*byte)(reflect.ValueOf(items).Elem().UnsafePointer()), func([]any) {}, originals)
+	return nil
 }
 
 // setItems stores the result of a List.
@@ -173,18 +192,18 @@ func setItems(into client.ObjectList, items []runtime.Object) error {
 	return nil
 }
 
-// tryList returns the matching objects of some informers. isDone is false if
-// the stock reader must answer instead: there are no informers, a field has no
-// index, or a transform has returned something other than a runtime.Object.
+// tryList returns the matching objects of some informers, and the originals from valueOf.
+// isDone is false if the stock reader must answer instead: there are no informers, a field
+// has no index, or a transform has returned something other than a runtime.Object.
 func (c *harkCache) tryList(
 	call *reconcileCall,
 	informers []*dropin.SharedIndexInformer,
 	gvk schema.GroupVersionKind,
 	terms []informer.Term,
 	o *client.ListOptions,
-) (items []runtime.Object, isDone bool) {
+) (items []runtime.Object, originals []any, isDone bool) {
 	if len(informers) == 0 {
-		return nil, false
+		return nil, nil, false
 	}
 
 	// The informers use the length of the whole list to decide which values to
@@ -193,7 +212,7 @@ func (c *harkCache) tryList(
 	byInformer := make([][]*wire.Object, len(informers))
 	length, err := selectInto(byInformer, informers, terms, o)
 	if err != nil {
-		return nil, false
+		return nil, nil, false
 	}
 
 	items = make([]runtime.Object, 0, length)
@@ -209,12 +228,16 @@ func (c *harkCache) tryList(
 		isShared := ptr.Deref(o.UnsafeDisableDeepCopy, false) ||
 			c.sharesObjects(gvk, found[0].Key().Namespace)
 		for _, object := range found {
-			items = append(items, valueOf(i, gvk, object, isShared, length))
+			value, original := valueOf(i, gvk, object, isShared, length)
+			items = append(items, value)
+			if original != nil {
+				originals = append(originals, original)
+			}
 		}
 	}
 
 	// An item is nil if the transform did not return a runtime.Object.
-	return items, !slices.Contains(items, nil)
+	return items, originals, !slices.Contains(items, nil)
 }
 
 // labelSelectorOf returns the selector of a list, or nil. It looks through the option

@@ -99,7 +99,7 @@ func (s *source) decodeBuiltIn(object *wire.Object, received *receivedObject) {
 	received.value = value
 	received.encoded = object
 	received.hasManagedFields = len(value.GetManagedFields()) > 0
-	received.longText = strings.LongText()
+	received.long.Strings = strings.LongText()
 }
 
 // checkOnly takes the place of decode or decodeItem for an object of the first list, if
@@ -117,11 +117,8 @@ func (s *source) checkOnly(object *wire.Object) (received receivedObject, ok boo
 	}
 
 	received = receivedObject{key: object.Key(), version: object.ResourceVersion(), encoded: object}
-	object.WithBytes(func(raw []byte) { received.longText, ok = i.encoder.plan.Check(raw) })
-
-	// How such a ConfigMap is stored depends on its entries: see hasLongValues.
-	needsValue = object.Size() >= wire.LongPayload && !received.isText(object) && i.hasConfigMaps()
-	return received, ok && !needsValue
+	object.WithBytes(func(raw []byte) { received.long.Strings, ok = i.encoder.plan.Check(raw) })
+	return received, ok && !i.markNeedsValue(object, received.long)
 }
 
 // skipsManagedFields reports whether managedFields may be cut out of the bytes before

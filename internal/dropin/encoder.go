@@ -170,7 +170,7 @@ func (i *SharedIndexInformer) toStored(received receivedObject) (object *wire.Ob
 func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire.Object, error) {
 	value := received.value
 	if value == nil && received.encoded != nil { // see source.checkOnly
-		return i.compact(received.encoded, nil, received.isText(received.encoded)), nil
+		return i.compact(received.encoded, nil, received.long), nil
 	}
 
 	sent, err := meta.Accessor(value)
@@ -198,7 +198,7 @@ func (i *SharedIndexInformer) transformAndEncode(received receivedObject) (*wire
 	// it.
 	i.mutations.AddObject(value)
 	if encoded := i.wireFormOf(value, received); encoded != nil {
-		return i.compact(encoded, value, received.isText(encoded)), nil
+		return i.compact(encoded, value, received.long), nil
 	}
 
 	header := flat.HeaderOf(result)
@@ -236,7 +236,7 @@ func (i *SharedIndexInformer) wireFormOf(value any, received receivedObject) *wi
 // decoding. The caller holds i.transforming.
 func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.Object {
 	e := &i.encoder
-	encoded, isText := e.flatten(header, value)
+	encoded, long := e.flatten(header, value)
 	if encoded == nil {
 		i.logDecoded("it has another type than the informer, " +
 			"or a part that cannot be copied, such as a private pointer")
@@ -246,13 +246,12 @@ func (i *SharedIndexInformer) encode(header metav1.ObjectMeta, value any) *wire.
 		i.logDecoded("its DeepCopyObject makes no exact copy")
 		return flat.Wrap(header, value)
 	}
-	return i.compact(encoded, value, isText)
+	return i.compact(encoded, value, long)
 }
 
 // compact returns the object that the store keeps for encoded, the bytes of value.
-// value is nil if they have not been decoded. isText says that they consist mostly of
-// text. The caller holds i.transforming.
-func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bool) *wire.Object {
+// value is nil if they have not been decoded. The caller holds i.transforming.
+func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, long flat.Long) *wire.Object {
 	e := &i.encoder
 
 	// An unchanged object, as in a relist, needs no second copy.
@@ -261,7 +260,7 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 		return stored
 	}
 
-	i.mark(encoded, value, isText)
+	i.mark(encoded, value, long)
 	object := e.compactor.CompactOrRefuse(encoded, stored)
 	if object == nil {
 		if value == nil {
@@ -292,11 +291,10 @@ func (i *SharedIndexInformer) compact(encoded *wire.Object, value any, isText bo
 	return object
 }
 
-// flatten returns the flat form of a value, or nil if it has none. isText
-// reports whether the value consists mostly of text.
-func (e *encoder) flatten(header metav1.ObjectMeta, value any) (encoded *wire.Object, isText bool) {
+// flatten returns the flat form of a value, or nil if it has none.
+func (e *encoder) flatten(header metav1.ObjectMeta, value any) (*wire.Object, flat.Long) {
 	if e.codec == nil || reflect.TypeOf(value) != e.valueType {
-		return nil, false
+		return nil, flat.Long{}
 	}
 	return e.codec.EncodeWith(header, value.(metav1.Object))
 }

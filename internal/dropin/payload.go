@@ -1,9 +1,6 @@
 package dropin
 
 import (
-	"reflect"
-	goruntime "runtime"
-
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -11,12 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/gocampus/hark/internal/encoding/decoded"
 	"github.com/gocampus/hark/internal/encoding/flat"
 	"github.com/gocampus/hark/internal/encoding/wire"
 )
 
-// The compactor treats Secrets, ConfigMaps and text in ways of their own, but sees only
+// The compactor treats Secrets, text and payloads in ways of their own, but sees only
 // bytes. This file tells it which is which, and keeps decoded what it refuses.
 
 var (
@@ -25,20 +21,57 @@ var (
 )
 
 // mark tells the compactor what the bytes of value mean. It marks Secrets, which must not
-// share bytes with objects of other namespaces, and objects that are worth compressing.
-// value may be nil, except for a long ConfigMap that is not text.
-func (i *SharedIndexInformer) mark(encoded *wire.Object, value any, isText bool) {
+// share bytes with objects of other namespaces, objects that are worth compressing, and
+// payloads. value may be nil unless markNeedsValue.
+func (i *SharedIndexInformer) mark(encoded *wire.Object, value any, long flat.Long) {
 	if i.hasSecrets() || namesKind(value, secretKind) {
 		encoded.MarkSecret()
 	}
-
-	isConfigMap := i.hasConfigMaps() || namesKind(value, configMapKind)
-	switch {
-	case isConfigMap && (isText || hasLongValues(value, encoded.Size())):
-		encoded.MarkConfigMap()
-	case isText:
+	if isText(encoded, long) {
 		encoded.MarkText()
 	}
+
+	if i.hasConfigMaps() || namesKind(value, configMapKind) {
+		if isText(encoded, long) || hasLongValues(value, encoded.Size()) {
+			encoded.MarkConfigMap()
+		}
+	} else if mayBePayload(encoded, long) && isPayload(value.(metav1.Object), encoded.Size(), long) {
+		encoded.MarkPayload()
+	}
+}
+
+// markNeedsValue reports whether the bytes of an object are not enough for mark.
+func (i *SharedIndexInformer) markNeedsValue(encoded *wire.Object, long flat.Long) bool {
+	if i.hasConfigMaps() {
+		return encoded.Size() >= wire.LongPayload && !isText(encoded, long)
+	}
+	return mayBePayload(encoded, long)
+}
+
+func isText(encoded *wire.Object, long flat.Long) bool { return long.Strings > encoded.Size()/2 }
+
+func mayBePayload(encoded *wire.Object, long flat.Long) bool {
+	return encoded.Size() >= wire.LongPayload && long.Strings+long.Bytes >= encoded.Size()*3/4
+}
+
+// isPayload reports whether an object is hardly more than long values of its own, as one with
+// encrypted settings is. Annotations and managedFields may be just as long, but they often
+// repeat the object's fields, which take several times as much memory when they are decoded.
+func isPayload(value metav1.Object, size int, long flat.Long) bool {
+	length := long.Strings + long.Bytes
+	if long.Bytes > 0 {
+		for _, entry := range value.GetManagedFields() {
+			length -= entry.FieldsV1.Size()
+		}
+	}
+
+	outsideMetadata := length
+	for _, text := range value.GetAnnotations() {
+		outsideMetadata -= len(text)
+	}
+
+	// kubectl's annotation repeats a payload too, which leaves that less than half.
+	return length >= size*3/4 && outsideMetadata > size/3
 }
 
 // hasLongValues reports whether a ConfigMap, whose bytes have the given size, consists mostly
@@ -57,42 +90,6 @@ func hasLongValues(configMap any, size int) bool {
 		entries = len(data) + len(binaryData)
 	}
 	return entries > 0 && size >= max(wire.LongPayload, entries*overhead)
-}
-
-// copyConfigMap is Copy for a ConfigMap that is stored as bytes. That is hardly more than its
-// strings, which the copies of one value share. Without that value, eight workers that list
-// could need eight times the memory.
-func (i *SharedIndexInformer) copyConfigMap(object *wire.Object, listLength int) any {
-	shared := i.Read(object, listLength)
-	copyable, ok := shared.(runtime.Object)
-	if !ok {
-		return i.encoder.valueOf(object)
-	}
-
-	// A copy does not point to the shared value. If a collection freed that, the next list
-	// would decode all strings again while this one still holds them. A Get is left out,
-	// because it repeats the strings of only one object.
-	copied := copyable.DeepCopyObject()
-	if listLength != decoded.NoList {
-		keepAliveWithData(copied, shared)
-	}
-	return copied
-}
-
-// keepAliveWithData keeps value from being freed before the data of a ConfigMap. The ConfigMap
-// itself would not do, because a list holds its items by value.
-func keepAliveWithData(configMap runtime.Object, value any) {
-	var data any
-	switch m := configMap.(type) {
-	case *corev1.ConfigMap:
-		data = m.Data
-	case *unstructured.Unstructured:
-		data = m.Object["data"]
-	}
-
-	if v := reflect.ValueOf(data); v.Kind() == reflect.Map && v.Len() > 0 {
-		goruntime.AddCleanup((*byte)(v.UnsafePointer()), func(any) {}, value)
-	}
 }
 
 // keepDecoded returns an object that holds value instead of encoded, its bytes.

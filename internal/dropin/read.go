@@ -167,10 +167,16 @@ func (i *SharedIndexInformer) decodeShared(object *wire.Object) (any, error) {
 
 // Copy is like Read, but the caller may modify the value, unless a transform has
 // made it something other than a runtime.Object.
-func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
+//
+// Unless original is nil, the copy shares long strings with it. So do further copies for as
+// long as somebody holds original, to which the copy itself does not point.
+func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) (copied, original any) {
+	// A text payload is hardly more than its strings. If each copy had its own, eight workers
+	// that list could need eight times the memory.
 	shared := flat.Unwrap(object)
-	if shared == nil && object.IsConfigMap() {
-		return i.copyConfigMap(object, listLength)
+	if shared == nil && object.IsTextPayload() {
+		original = i.Read(object, listLength)
+		shared = original
 	}
 
 	// If a decoded value is at hand, copy that.
@@ -178,7 +184,7 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 		shared = i.values.Peek(object)
 	}
 	if copyable, ok := shared.(runtime.Object); ok {
-		return copyable.DeepCopyObject()
+		return copyable.DeepCopyObject(), original
 	}
 
 	// Other text shares its largest strings between copies too. i.texts keeps the bytes into
@@ -187,7 +193,7 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) any {
 		text, _ := i.texts.Read(object, listLength, firstSharedByte) // it never fails
 		defer goruntime.KeepAlive(text)
 	}
-	return i.encoder.valueOf(object)
+	return i.encoder.valueOf(object), nil
 }
 
 // firstSharedByte is the decoded.DecodeFunc of SharedIndexInformer.texts.

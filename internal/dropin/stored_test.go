@@ -293,8 +293,11 @@ func TestCopy_sharesTheTextOfProtobuf(t *testing.T) {
 
 		i := harkInformer(w)
 		stored := i.Get(watch.Key{Namespace: "default", Name: "a"})
-		first := i.Copy(stored, decoded.NoList).(*corev1.ConfigMap).Data["text"]
-		second := i.Copy(stored, decoded.NoList).(*corev1.ConfigMap).Data["text"]
+		copyText := func() string {
+			copied, _ := i.Copy(stored, decoded.NoList)
+			return copied.(*corev1.ConfigMap).Data["text"]
+		}
+		first, second := copyText(), copyText()
 		isShared := reflect.ValueOf(first).UnsafePointer() == reflect.ValueOf(second).UnsafePointer()
 		contract.Expect(t, "protobuf true true true",
 			stored.Encoding(), first == sent.Data["text"], isShared, stored.StoredSize() < 1000)

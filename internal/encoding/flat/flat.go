@@ -114,25 +114,25 @@ func (c *Codec) Encode(object metav1.Object) *wire.Object {
 	return encoded
 }
 
+// Long has the total lengths of those strings and byte slices of an object that are longer
+// than chunk.MaxShort.
+type Long struct{ Strings, Bytes int }
+
 // EncodeWith is like Encode, but uses the given header instead of the object's
-// own. isText is true if long strings make up more than half of the flat form.
-// Such an object is worth marking by wire.Object.MarkText.
-func (c *Codec) EncodeWith(
-	header metav1.ObjectMeta, object metav1.Object,
-) (encoded *wire.Object, isText bool) {
+// own. It also measures the object's long values.
+func (c *Codec) EncodeWith(header metav1.ObjectMeta, object metav1.Object) (*wire.Object, Long) {
 	buffer := buffers.Get().(*[]byte)
 	defer release(buffer)
 
 	w := writer{data: (*buffer)[:0]}
 	if !w.write(c.plan, c.mustValueOf(object).UnsafePointer()) {
-		return nil, false
+		return nil, Long{}
 	}
 
 	// The buffer may have grown, and the pool should get the larger one.
 	*buffer = w.data
 
-	isText = w.longText > len(w.data)/2
-	return wire.NewFlat(newMessage(&header, w.data), c), isText
+	return wire.NewFlat(newMessage(&header, w.data), c), w.long
 }
 
 // newMessage returns a new protobuf message with a header and a written value.

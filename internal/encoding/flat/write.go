@@ -22,9 +22,7 @@ import (
 type writer struct {
 	data []byte // the output
 
-	// longText is the total length of the written strings that are longer than
-	// chunk.MaxShort. Codec.EncodeWith recognizes text by it.
-	longText int
+	long Long // of what has been written
 
 	// depth is the number of calls of write that have not returned yet.
 	depth int
@@ -47,7 +45,7 @@ func (w *writer) writeString(s string) {
 	w.writeNumber(len(s))
 	w.data = append(w.data, s...)
 	if len(s) > chunk.MaxShort {
-		w.longText += len(s)
+		w.long.Strings += len(s)
 	}
 }
 
@@ -168,6 +166,9 @@ func (w *writer) writeSlice(p *plan, slice *sliceHeader) bool {
 func (w *writer) writeBytes(slice []byte) {
 	w.writeLength(len(slice), slice == nil)
 	w.data = append(w.data, slice...)
+	if len(slice) > chunk.MaxShort {
+		w.long.Bytes += len(slice)
+	}
 }
 
 // writeMap writes a map of any type whose keys are strings.

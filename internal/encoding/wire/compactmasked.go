@@ -120,7 +120,7 @@ func (o *Object) withoutValues() *Object {
 		deleting:     o.deleting,
 		secret:       o.secret,
 		text:         o.text,
-		configMap:    o.configMap,
+		payload:      o.payload,
 		masked:       o.masked,
 	}
 }

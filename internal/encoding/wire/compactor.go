@@ -56,8 +56,8 @@ const (
 	// is more than etcd accepts by default.
 	maxCompact = 4 << 20
 
-	// LongPayload is the size from which a ConfigMap or a Secret is mostly a payload, and
-	// longText that for other text: see isMostlyPayload.
+	// LongPayload is the size from which a Secret or an object with MarkPayload is mostly a
+	// payload, and longText that for other text: see isMostlyPayload.
 	LongPayload = 2 << 10
 	longText    = 8 << 10
 
@@ -71,7 +71,7 @@ const (
 // fields of a pod, that is either nearly the same as another object's, or unrelated.
 func (o *Object) isMostlyPayload() bool {
 	isLongText := o.text && o.Size() >= longText
-	isLongData := (o.configMap || o.secret) && o.Size() >= LongPayload
+	isLongData := (o.payload || o.secret) && o.Size() >= LongPayload
 	return isLongText || isLongData
 }
 

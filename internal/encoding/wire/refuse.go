@@ -13,7 +13,7 @@ import (
 // forgotten, one more of its copies is refused.
 const maxRefusals = 1024
 
-// CompactOrRefuse is like Compact, but may return nil for a large ConfigMap, Secret or text
+// CompactOrRefuse is like Compact, but may return nil for a large payload, Secret or text
 // that neither a patch nor compression shrinks by a quarter.
 func (c *Compactor) CompactOrRefuse(o, old *Object) *Object {
 	return c.compact(o, old, o.isMostlyPayload())

@@ -34,6 +34,7 @@ type customPod struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 	Spec              corev1.PodSpec `json:"spec"`
+	Archive           []byte         `json:"archive,omitempty"`
 	Status            struct {
 		Message awkward `json:"message"`
 	} `json:"status"`
@@ -101,6 +102,7 @@ func (p *customPod) DeepCopyObject() runtime.Object {
 		TypeMeta:   p.TypeMeta,
 		ObjectMeta: *p.ObjectMeta.DeepCopy(),
 		Spec:       *p.Spec.DeepCopy(),
+		Archive:    slices.Clone(p.Archive),
 		Status:     p.Status,
 	}
 	c.Status.Message.Fields.Omitted = ""

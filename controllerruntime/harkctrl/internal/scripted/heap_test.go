@@ -398,21 +398,7 @@ func TestHeap_isNoMoreThanStockWithManyUniqueLabels(t *testing.T) {
 
 // Each namespace has its own informer.
 func TestHeap_isNearStockForACustomTypeInManyNamespaces(t *testing.T) {
-	list := &customPodList{
-		APIVersion: "v1", Kind: "PodList",
-		ResourceVersion: "1",
-	}
-	for n := range 5 {
-		list.Items = append(list.Items, customPod{ObjectMeta: uniqueMeta(n, 1)})
-	}
-
-	// customPod cannot decode the status that it encodes, so hide that field.
-	body := strings.ReplaceAll(string(must.Get(json.Marshal(list))), `"status":`, `"unknown":`)
-	server := &listServer{
-		contentType: runtime.ContentTypeJSON,
-		body:        []byte(body),
-		kinds:       []schema.GroupVersionKind{podKind, list.GroupVersionKind()},
-	}
+	server := serveCustom(5, func(int, *customPod) {})
 
 	o := cache.Options{Scheme: customScheme, DefaultNamespaces: map[string]cache.Config{}}
 	for n := range 50 {

@@ -3,6 +3,7 @@ package scripted_test
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	goruntime "runtime"
@@ -10,15 +11,19 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
-// These tests are about ConfigMaps and Secrets, whose bytes are nearly as large as their
-// decoded values. A program that holds all of them must not need much more than before.
+// These tests are about ConfigMaps, Secrets and other objects whose bytes are nearly as large as
+// their decoded values. A program that holds all of them must not need much more than before.
 
 const payloads = 300 // enough for two lists to make them hot
 
@@ -180,12 +185,89 @@ func TestHeap_holdsOnlyTheValueThatIsKeptFromACopy(t *testing.T) {
 // The copies of the stock cache share all their strings.
 func TestHeap_holdsManyFilesOnceForEightLists(t *testing.T) {
 	heaptest.SkipIfRace(t)
-	serveConfigMaps(withFiles).expectHeap(t, 1.5, cache.Options{}, func(ctx context.Context, c cache.Cache) {
-		var lists [8]corev1.ConfigMapList
-		for n := range lists {
-			utilruntime.Must(c.List(ctx, &lists[n]))
-			heaptest.Collect() // which frees whatever the copies do not hold
+	withArgs := func(n int, spec *corev1.PodSpec) {
+		*spec = specWith(16, func(file int) string { return settings(16*n+file, 2000) })
+	}
+	pods := &corev1.PodList{Items: make([]corev1.Pod, payloads)}
+	for n := range pods.Items {
+		pods.Items[n].ObjectMeta = uniqueMeta(n, 3)
+		withArgs(n, &pods.Items[n].Spec)
+	}
+
+	for name, test := range map[string]struct {
+		server *listServer
+		scheme *runtime.Scheme
+		empty  client.ObjectList
+	}{
+		"ConfigMaps":       {serveConfigMaps(withFiles), nil, &corev1.ConfigMapList{}},
+		"pods":             {serveProtobuf("Pod", pods), nil, &corev1.PodList{}},
+		"custom resources": {serveCustom(payloads, func(n int, p *customPod) { withArgs(n, &p.Spec) }), customScheme, &customPodList{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			test.server.expectHeap(t, 1.5, cache.Options{Scheme: test.scheme}, func(ctx context.Context, c cache.Cache) {
+				for range 8 {
+					list := test.empty.DeepCopyObject().(client.ObjectList)
+					utilruntime.Must(c.List(ctx, list))
+					holdUntilDone(ctx, list)
+					heaptest.Collect() // which frees whatever the copies do not hold
+				}
+			})
+		})
+	}
+}
+
+// serveCustom serves custom resources, which fill gives their content.
+func serveCustom(count int, fill func(n int, p *customPod)) *listServer {
+	list := &customPodList{APIVersion: "v1", Kind: "PodList", ResourceVersion: "1", Items: make([]customPod, count)}
+	for n := range list.Items {
+		list.Items[n].ObjectMeta = uniqueMeta(n, 3)
+		fill(n, &list.Items[n])
+	}
+
+	// customPod cannot decode the status that it encodes, so hide that field.
+	body := strings.ReplaceAll(string(must.Get(json.Marshal(list))), `"status":`, `"unknown":`)
+	return &listServer{
+		contentType: runtime.ContentTypeJSON,
+		body:        []byte(body),
+		kinds:       []schema.GroupVersionKind{podKind, list.GroupVersionKind()},
+	}
+}
+
+// specWith returns a spec that has only some strings.
+func specWith(count int, text func(int) string) corev1.PodSpec {
+	var args []string
+	for n := range count {
+		args = append(args, text(n))
+	}
+	return corev1.PodSpec{Containers: []corev1.Container{{Args: args}}}
+}
+
+func TestHeap_isNearStockWhileCustomResourcesThatDoNotShrinkAreHeld(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	for name, fill := range map[string]func(int, *customPod){
+		"encrypted values": func(n int, p *customPod) {
+			p.Spec = specWith(8, func(value int) string { return randomText(8*n+value, 750) })
+		},
+		"an archive": func(n int, p *customPod) { p.Archive = randomBytes(n, 20_000) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			serveCustom(payloads, fill).expectHeap(t, 1.15, cache.Options{Scheme: customScheme}, holding(&customPodList{}))
+		})
+	}
+}
+
+// Neither kubectl's annotation nor managedFields make a payload, which lists would keep decoded.
+func TestHeap_isSmallForListedCustomResourcesWithLongMetadata(t *testing.T) {
+	server := serveCustom(payloads, func(n int, p *customPod) {
+		p.Spec = specWith(10, func(value int) string { return fmt.Sprint("--setting-", value) })
+		p.ManagedFields = []metav1.ManagedFieldsEntry{
+			{FieldsV1: metav1.NewFieldsV1(fmt.Sprintf(`{"f:%s":{}}`, randomText(0, 5000)))},
 		}
-		holdUntilDone(ctx, &lists)
+		p.Annotations = map[string]string{"last-applied": settings(0, 5000)}
+	})
+	server.expectHeap(t, 0.3, cache.Options{Scheme: customScheme}, func(ctx context.Context, c cache.Cache) {
+		for range 3 {
+			utilruntime.Must(c.List(ctx, &customPodList{}))
+		}
 	})
 }
