@@ -7,8 +7,8 @@ SEEDS    ?= 10000
 SEED     ?= $(HARK_SEED)
 DURATION ?= 5m
 ROUNDS   ?= 3
-# These groups of the benchmark take minutes for a round, or run in virtual time. The README shows none of them.
-ONCE     ?= tuned-peak|cpu-slow|cpu-lists-large|dropin-(idle|resync|kubernetes)|wrapper|^pods|order
+# These groups of the benchmark are slow, and the README shows none of them.
+ONCE     ?= tuned|cpu-(slow|fast|custom|lists)|text|dropin-[^r]|resync|wrapper|^pods|order
 # The latest release, which is newer than the one that the modules require.
 CLIENT_GO ?= v0.38.0
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
