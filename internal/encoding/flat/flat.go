@@ -115,7 +115,7 @@ func (c *Codec) Encode(object metav1.Object) *wire.Object {
 }
 
 // Long has the total lengths of those strings and byte slices of an object that are longer
-// than chunk.MaxShort.
+// than chunk.MaxShort. An interned string counts as bytes, because managedFields may be either.
 type Long struct{ Strings, Bytes int }
 
 // EncodeWith is like Encode, but uses the given header instead of the object's

@@ -319,3 +319,18 @@ func BenchmarkCodec(b *testing.B) {
 		})
 	}
 }
+
+// managedFields are a byte slice in client-go 0.37, and a handle in 0.38.
+func TestEncodeWith_measuresLongValues(t *testing.T) {
+	type values struct {
+		Short, Text string
+		Bytes       []byte
+		Handle      unique.Handle[string]
+	}
+	object := hold(values{"a", strings.Repeat("a", 200), make([]byte, 300), unique.Make(strings.Repeat("b", 400))})
+
+	_, got := flat.NewCodec(reflect.TypeOf(object)).EncodeWith(flat.HeaderOf(object), object)
+	if want := (flat.Long{Strings: 200, Bytes: 700}); got != want {
+		t.Errorf("got %+v; want %+v", got, want)
+	}
+}

@@ -44,9 +44,15 @@ func (w *writer) writeNumber(n int) { w.data = binary.AppendUvarint(w.data, uint
 func (w *writer) writeString(s string) {
 	w.writeNumber(len(s))
 	w.data = append(w.data, s...)
-	if len(s) > chunk.MaxShort {
-		w.long.Strings += len(s)
+	w.long.Strings += ifLong(len(s))
+}
+
+// ifLong returns a length that counts for Long, and 0 for a shorter one.
+func ifLong(length int) int {
+	if length > chunk.MaxShort {
+		return length
 	}
+	return 0
 }
 
 // writeLength begins a value that may be nil, such as a slice. It writes 0 for
@@ -166,9 +172,7 @@ func (w *writer) writeSlice(p *plan, slice *sliceHeader) bool {
 func (w *writer) writeBytes(slice []byte) {
 	w.writeLength(len(slice), slice == nil)
 	w.data = append(w.data, slice...)
-	if len(slice) > chunk.MaxShort {
-		w.long.Bytes += len(slice)
-	}
+	w.long.Bytes += ifLong(len(slice))
 }
 
 // writeMap writes a map of any type whose keys are strings.
@@ -259,6 +263,7 @@ func (w *writer) writeHandle(handle unique.Handle[string]) {
 	text := handle.Value()
 	w.writeLength(len(text), isNil)
 	w.data = append(w.data, text...)
+	w.long.Bytes += ifLong(len(text))
 }
 
 // writeTime writes an instant and its zone. time.UTC and time.Local are
