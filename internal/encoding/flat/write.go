@@ -22,7 +22,8 @@ import (
 type writer struct {
 	data []byte // the output
 
-	long Long // of what has been written
+	// long measures the long values that have been written so far.
+	long Long
 
 	// depth is the number of calls of write that have not returned yet.
 	depth int
