@@ -1,7 +1,6 @@
 package dropin_test
 
 import (
-	"bytes"
 	"crypto/rand"
 	"fmt"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -105,12 +105,12 @@ func TestLister_sharesTheTextOfListedObjectsWithTheStore(t *testing.T) {
 		rig.Settle(time.Second)
 
 		for _, m := range must.Get(w.Lister.List(labels.Everything())) {
-			text := m.Data["text"]
-			harkInformer(w).Get(watch.Key{Namespace: m.Namespace, Name: m.Name}).WithBytes(func(stored []byte) {
-				if &stored[bytes.Index(stored, []byte(text))] != unsafe.StringData(text) {
-					t.Fatalf("the text of %s is in memory twice", m.Name)
-				}
-			})
+			stored := harkInformer(w).Get(watch.Key{Namespace: m.Namespace, Name: m.Name})
+			isCompressed := stored.StoredSize() < stored.Size()
+			storedText := must.Get(codec.As[corev1.ConfigMap](stored)).Data["text"]
+			if isCompressed || unsafe.StringData(storedText) != unsafe.StringData(m.Data["text"]) {
+				t.Fatalf("the text of %s is in memory twice", m.Name)
+			}
 		}
 	})
 }

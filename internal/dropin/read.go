@@ -3,7 +3,6 @@ package dropin
 import (
 	"context"
 	"math/rand/v2"
-	goruntime "runtime"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -187,14 +186,11 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) (copied,
 		return copyable.DeepCopyObject(), original
 	}
 
-	// Other text shares its largest strings between copies too. i.texts keeps the bytes into
-	// which they point while the object is hot.
-	if object.SharesText() {
-		text, _ := i.texts.Read(object, listLength, firstSharedByte) // it never fails
-		defer goruntime.KeepAlive(text)
+	// Other text shares its long strings between copies too. i.texts keeps these while the
+	// object is hot.
+	copied = i.encoder.valueOf(object)
+	if text := object.HeldText(); text != nil {
+		_, _ = i.texts.Read(object, listLength, func(*wire.Object) (any, error) { return text, nil })
 	}
-	return i.encoder.valueOf(object), nil
+	return copied, nil
 }
-
-// firstSharedByte is the decoded.DecodeFunc of SharedIndexInformer.texts.
-func firstSharedByte(object *wire.Object) (any, error) { return &object.SharedBytes()[0], nil }

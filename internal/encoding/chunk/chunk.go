@@ -17,32 +17,23 @@ const (
 	MaxShort = maxSize / 4
 )
 
-// maxHeld limits what a program holds in memory by keeping a string that points into the
-// input: at most this many times the string's own size. Shorter strings are copied, because
-// a program may well keep one setting of each object that it sees.
-const maxHeld = 4
-
 // Strings makes the strings of one object. The zero value copies short strings into
 // chunks, and gives each long one an allocation of its own.
 type Strings struct {
 	chunk []byte // only ever appended to, so its strings never change
 
-	isSeparate bool // see Separate
-	sharedFrom int  // see Sharing; 0 if nothing is shared
-	long       int  // see LongText
-	shared     int  // see SharedText
+	isSeparate bool                     // see Separate
+	share      func(text []byte) string // see Sharing; may be nil
+	long       int                      // see LongText
 }
 
 // Separate returns Strings that use no chunks. They are for values that stay in
 // memory, and of which only some parts are kept.
 func Separate() Strings { return Strings{isSeparate: true} }
 
-// Sharing returns Strings that do not copy the largest strings of input, which must
-// therefore never change. Objects that are decoded from the same input thus share
-// their text, as deep copies do.
-func Sharing(input []byte) Strings {
-	return Strings{sharedFrom: 1 + max(MaxShort, len(input)/maxHeld)}
-}
+// Sharing returns Strings that leave the strings above MaxShort to share. That lets the
+// objects that are decoded from the same input share their text, as deep copies do.
+func Sharing(share func(text []byte) string) Strings { return Strings{share: share} }
 
 // Make returns a part of the input as a string.
 func (s *Strings) Make(text []byte) string {
@@ -68,15 +59,11 @@ func (s *Strings) Make(text []byte) string {
 
 func (s *Strings) makeLong(text []byte) string {
 	s.long += len(text)
-	if s.sharedFrom > 0 && len(text) >= s.sharedFrom {
-		s.shared += len(text)
-		return unsafe.String(&text[0], len(text))
+	if s.share != nil {
+		return s.share(text)
 	}
 	return string(text)
 }
 
 // LongText returns the total length of the strings so far that exceed MaxShort.
 func (s *Strings) LongText() int { return s.long }
-
-// SharedText returns the total length of the strings so far that point into the input.
-func (s *Strings) SharedText() int { return s.shared }

@@ -109,7 +109,7 @@ func (v *Values) PassOn(old, next *wire.Object) {
 	// A pinned text does not need its earlier version, so that is about to be freed, and is
 	// not worth compacting again.
 	if wasPinned && !isPinned {
-		old.UnpinSharedBytes()
+		old.UnpinText()
 	}
 }
 

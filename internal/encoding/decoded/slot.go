@@ -52,13 +52,13 @@ type slotState struct {
 // keep holds the value of a locked slot, whose object has become hot.
 func (s *slot) keep(value any) {
 	s.kept = value
-	s.hasPinned = s.hasPinned || s.object.PinSharedBytes()
+	s.hasPinned = s.hasPinned || s.object.PinText()
 }
 
 // letGo undoes keep, if that was called.
 func (s *slot) letGo() {
 	if s.hasPinned {
-		s.object.UnpinSharedBytes()
+		s.object.UnpinText()
 	}
 	s.kept = nil
 	s.hasPinned = false

@@ -63,27 +63,29 @@ func measureText(t *testing.T) func() float64 {
 }
 
 func TestRead_holdsTheTextOfAHotObjectOnlyOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		sizeFactor := measureText(t)
-		stored := storedTexts(t, 2)
-		atRest := sizeFactor()
+	for _, values := range []int{2, 15} {
+		synctest.Test(t, func(t *testing.T) {
+			sizeFactor := measureText(t)
+			stored := storedTexts(t, values)
+			atRest := sizeFactor()
 
-		listed := listThrice(new(Cache), stored)
-		if factor := sizeFactor(); factor > 1.35 {
-			t.Errorf("the lists hold %.2f times the text, and the store alone %.2f", factor, atRest)
-		}
-		runtime.KeepAlive(listed)
+			listed := listThrice(new(Cache), stored)
+			if factor := sizeFactor(); factor > 1.35 {
+				t.Errorf("%d values: the lists hold %.2f times the text, and the store alone %.2f", values, factor, atRest)
+			}
+			runtime.KeepAlive(listed)
 
-		time.Sleep(3 * sweepInterval)
-		if factor := sizeFactor(); factor > atRest+0.1 {
-			t.Errorf("an idle store holds %.2f times the text; want about %.2f, as before", factor, atRest)
-		}
-		runtime.KeepAlive(stored)
-	})
+			time.Sleep(3 * sweepInterval)
+			if factor := sizeFactor(); factor > atRest+0.1 {
+				t.Errorf("%d values: an idle store holds %.2f times the text; want about %.2f", values, factor, atRest)
+			}
+			runtime.KeepAlive(stored)
+		})
+	}
 }
 
-// The decoded value has copies of short strings, so it would not use the expanded bytes.
-func TestRead_leavesAHotObjectOfManyValuesCompressed(t *testing.T) {
+// The decoded value has copies of short strings, so a wire.Text would hold them a second time.
+func TestRead_leavesAHotObjectOfShortValuesCompressed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stored := storedTexts(t, 50)
 		listThrice(new(Cache), stored)

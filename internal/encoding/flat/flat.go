@@ -184,7 +184,7 @@ func Value(object *wire.Object) any {
 
 // Decode returns a new object for a result of this Codec's Encode, which may
 // have been compacted. The object shares no memory with others, except for
-// interned strings and the largest strings of a text object: see chunk.Sharing.
+// interned strings and the long strings of a text object: see wire.Text.
 func (c *Codec) Decode(encoded *wire.Object) (object metav1.Object) {
 	encoded.WithBytesToDecode(func(raw []byte, strings *chunk.Strings) {
 		object = c.decode(&reader{data: valueFieldOf(raw), strings: strings})

@@ -208,8 +208,7 @@ func TestDecode_leavesNoSpareCapacity(t *testing.T) {
 	}
 }
 
-// A shared string holds the whole object in memory.
-func TestDecode_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
+func TestDecode_sharesTheLongStringsOfAText(t *testing.T) {
 	object := hold([]string{strings.Repeat("a", 200), strings.Repeat("b", 100_000), strings.Repeat("c", 500_000)})
 	codec := flat.NewCodec(reflect.TypeOf(object))
 	encoded := codec.Encode(object)
@@ -218,7 +217,7 @@ func TestDecode_sharesOnlyStringsThatAreALargePartOfTheObject(t *testing.T) {
 	first := codec.Decode(stored).(*holder[[]string]).Value
 	second := codec.Decode(stored).(*holder[[]string]).Value
 
-	for at, want := range []bool{false, false, true} {
+	for at, want := range []bool{false, true, true} {
 		if isShared := unsafe.StringData(first[at]) == unsafe.StringData(second[at]); isShared != want {
 			t.Errorf("a string of %d bytes is shared: %t", len(first[at]), isShared)
 		}

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 	"unsafe"
@@ -15,7 +14,7 @@ import (
 //	step                                  marked by   undone by
 //	make a patch against a base object    patched     expand
 //	compress text                         compressed  appendData
-//	split long data into blocks           blocks      appendStored
+//	split long data into blocks           pieces      appendStored
 
 // blockSize is the size of the blocks in which long data is stored. If the data
 // were one allocation, Go's allocator would round its size up by as much as a
@@ -24,8 +23,9 @@ const blockSize = 2 << 10
 
 // storage is the stored form of an object's bytes. It is immutable.
 type storage struct {
-	// The stored bytes are the blocks followed by data.
-	blocks []*[blockSize]byte
+	// The stored bytes are the pieces followed by data. The pieces are blocks, or the parts of
+	// a Text.
+	pieces []string
 	data   string
 
 	// base is that of the patch, and may be nil. A pinned text remembers it for later.
@@ -35,7 +35,7 @@ type storage struct {
 	compressed bool // they are compressed
 }
 
-// isWhole reports whether blocks and data hold the object's bytes as they are.
+// isWhole reports whether pieces and data hold the object's bytes as they are.
 func (s storage) isWhole() bool { return !s.patched && !s.compressed }
 
 // storage returns the present stored form. That of a text object can change at any time
@@ -67,7 +67,13 @@ func (o *Object) StoredSize() int {
 	return stored.size()
 }
 
-func (s storage) size() int { return len(s.blocks)*blockSize + len(s.data) }
+func (s storage) size() int {
+	size := len(s.data)
+	for _, piece := range s.pieces {
+		size += len(piece)
+	}
+	return size
+}
 
 // AppendBytes appends a copy of the object's bytes to dst.
 func (o *Object) AppendBytes(dst []byte) []byte {
@@ -81,7 +87,7 @@ func (o *Object) AppendBytes(dst []byte) []byte {
 // WithBytes calls read with the object's bytes. read must neither change nor
 // keep them.
 func (o *Object) WithBytes(read func(raw []byte)) {
-	if stored := o.storage(); stored.isWhole() && stored.blocks == nil {
+	if stored := o.storage(); stored.isWhole() && stored.pieces == nil {
 		read(unsafeBytes(stored.data))
 		return
 	}
@@ -94,14 +100,14 @@ func (o *Object) WithBytes(read func(raw []byte)) {
 }
 
 // withMetadata is like WithBytes, but may leave out the bytes after the
-// metadata. That saves joining the blocks of a large object. It is possible
+// metadata. That saves joining the pieces of a large object. It is possible
 // only if the end of the metadata is known, which means that o.metadataEnd is
 // not 0.
 func (o *Object) withMetadata(read func(raw []byte)) {
 	stored := o.storage()
-	isInFirstBlock := stored.blocks != nil && 0 < o.metadataEnd && o.metadataEnd <= blockSize
-	if stored.isWhole() && isInFirstBlock {
-		read(stored.blocks[0][:])
+	isInFirstPiece := stored.pieces != nil && 0 < o.metadataEnd && int(o.metadataEnd) <= len(stored.pieces[0])
+	if stored.isWhole() && isInFirstPiece {
+		read(unsafeBytes(stored.pieces[0]))
 	} else {
 		o.WithBytes(read)
 	}
@@ -182,7 +188,7 @@ func (o *Object) appendLabelsAndIdentity(window []byte) []byte {
 }
 
 // squeeze compresses plain, the bytes or the patch of an object, if that is worthwhile. The
-// result has no blocks, and may point into s.patch.
+// result has no pieces, and may point into s.patch.
 func (s *scratch) squeeze(o *Object, plain storage) storage {
 	if o.text {
 		s.patch, plain.compressed = compress(s.patch, unsafeBytes(plain.data))
@@ -198,9 +204,9 @@ func (s storage) clone() storage {
 	stored := s
 	data := unsafeBytes(s.data)
 	if len(data) > blockSize {
-		stored.blocks = make([]*[blockSize]byte, len(data)/blockSize)
-		for i := range stored.blocks {
-			stored.blocks[i] = (*[blockSize]byte)(bytes.Clone(data[:blockSize]))
+		stored.pieces = make([]string, len(data)/blockSize)
+		for i := range stored.pieces {
+			stored.pieces[i] = string(data[:blockSize])
 			data = data[blockSize:]
 		}
 	}
@@ -210,7 +216,7 @@ func (s storage) clone() storage {
 
 // setStorage gives an object its stored form, before the object is shared.
 func (o *Object) setStorage(stored storage) {
-	if stored.blocks == nil && !stored.compressed && !o.mayShareText() {
+	if stored.pieces == nil && !stored.compressed && !o.mayShareText() {
 		o.data = stored.data
 		return
 	}
@@ -235,11 +241,11 @@ func (s storage) appendData(dst []byte) []byte {
 	return appendDecompressed(dst, work.window)
 }
 
-// appendStored appends the blocks and the data.
+// appendStored appends the pieces and the data.
 func (s storage) appendStored(dst []byte) []byte {
 	dst = slices.Grow(dst, s.size())
-	for _, block := range s.blocks {
-		dst = append(dst, block[:]...)
+	for _, piece := range s.pieces {
+		dst = append(dst, piece...)
 	}
 	return append(dst, s.data...)
 }

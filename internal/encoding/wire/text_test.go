@@ -2,13 +2,24 @@ package wire
 
 import (
 	"bytes"
+	"encoding/base64"
 	"fmt"
+	"math/rand/v2"
+	"reflect"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
+	"unsafe"
 	"weak"
 
+	corev1 "k8s.io/api/core/v1"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+
+	"github.com/gocampus/hark/internal/encoding/chunk"
+	"github.com/gocampus/hark/internal/encoding/protobuf"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/must"
 )
 
 // compactTexts returns objects with text, and their compact forms. Each text has half of
@@ -26,31 +37,117 @@ func compactTexts(t *testing.T, count, lines int) (originals, stored []*Object) 
 	return originals, stored
 }
 
-func TestPinSharedBytes_replacesTheStoredFormUntilTheLastUnpin(t *testing.T) {
+// decodeText returns the value "text" of a ConfigMap.
+func decodeText(o *Object) string {
+	var m corev1.ConfigMap
+	o.WithBytesToDecode(func(raw []byte, strings *chunk.Strings) {
+		utilruntime.Must(protobuf.PlanFor(reflect.TypeFor[corev1.ConfigMap]()).Decode(raw, &m, strings))
+	})
+	return m.Data["text"]
+}
+
+func isSameString(a, b string) bool { return unsafe.StringData(a) == unsafe.StringData(b) && a == b }
+
+// storesString reports whether s itself is a part of an object's stored form.
+func storesString(o *Object, s string) bool {
+	return slices.ContainsFunc(o.storage().pieces, func(piece string) bool { return isSameString(piece, s) })
+}
+
+func TestWithBytesToDecode_sharesAStringForAsLongAsItIsHeld(t *testing.T) {
+	originals, stored := compactTexts(t, 2, 400)
+	for n, o := range stored {
+		first := decodeText(o)
+		if first != decodeText(originals[n]) {
+			t.Errorf("the text of %s has changed", o)
+		}
+
+		for _, between := range []func(){func() {}, heaptest.Collect} {
+			between()
+			if !isSameString(first, decodeText(o)) {
+				t.Errorf("%s has a second copy of its text", o)
+			}
+		}
+
+		held := weak.Make(unsafe.StringData(first))
+		heaptest.CollectUntil(t, "the text is freed", func() bool { return held.Value() == nil })
+	}
+	runtime.KeepAlive(stored)
+}
+
+func TestWithBytesToDecode_holdsTextThatDoesNotShrinkOnlyOnce(t *testing.T) {
+	for _, size := range []int{1200, 20_000} {
+		random := make([]byte, size)
+		must.Get(rand.NewChaCha8([32]byte{}).Read(random))
+		m := configMap("text")
+		m.Data = map[string]string{"text": base64.StdEncoding.EncodeToString(random)}
+		original := objectOf(t, Protobuf, encoded(t, Protobuf, m))
+		original.MarkConfigMap()
+
+		o := new(Compactor).Compact(original, nil)
+		if text := decodeText(o); !storesString(o, text) {
+			t.Errorf("a text of %d bytes has a second copy", o.Size())
+		}
+		expectSame(t, o, original)
+	}
+}
+
+// Decoders for different Go types may find strings that overlap, and in any order.
+func TestWithBytesToDecode_takesAnyPartsOfTheBytes(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		originals, stored := compactTexts(t, 1, 1000)
+		o := stored[0]
+
+		var held []string
+		for range 3 {
+			o.WithBytesToDecode(func(raw []byte, strings *chunk.Strings) {
+				const parts = 16
+				for range 2 * parts {
+					begin := random.IntN(parts)
+					end := min(parts, begin+1+random.IntN(3))
+					part := raw[len(raw)*begin/parts : len(raw)*end/parts]
+
+					made := strings.Make(part)
+					if made != string(part) {
+						t.Fatalf("seed %d: a string differs from its bytes", seed)
+					}
+					held = append(held, made)
+				}
+			})
+		}
+
+		if !o.PinText() {
+			t.Fatalf("seed %d: the object is not pinned", seed)
+		}
+		expectSame(t, o, originals[0])
+		runtime.KeepAlive(held)
+	}
+}
+
+func TestPinText_replacesTheStoredFormUntilTheLastUnpin(t *testing.T) {
 	for _, lines := range []int{100, 400, 20_000} {
 		originals, stored := compactTexts(t, 3, lines)
 		for n, o := range stored {
 			compactSize := o.StoredSize()
-			shared := o.SharedBytes()
+			shared := decodeText(o)
+			heaptest.Collect() // which leaves only the string
 			for range 2 {
-				if !o.PinSharedBytes() {
+				if !o.PinText() {
 					t.Fatalf("%s with %d of %d bytes is not pinned", o, compactSize, o.Size())
 				}
 			}
 
-			o.UnpinSharedBytes()
-			o.WithBytes(func(raw []byte) {
-				if &raw[0] != &shared[0] {
-					t.Errorf("%s has a second copy of its bytes", o)
-				}
-			})
+			o.UnpinText()
+			if !storesString(o, shared) {
+				t.Errorf("%s has a second copy of its text", o)
+			}
 
 			// A pinned object may be the base of the others.
 			for other := range stored {
 				expectSame(t, stored[other], originals[other])
 			}
 
-			o.UnpinSharedBytes()
+			o.UnpinText()
 			expectSame(t, o, originals[n])
 			if o.StoredSize() != compactSize {
 				t.Errorf("%s takes %d bytes; want %d, as before", o, o.StoredSize(), compactSize)
@@ -59,32 +156,33 @@ func TestPinSharedBytes_replacesTheStoredFormUntilTheLastUnpin(t *testing.T) {
 	}
 }
 
-func TestPinSharedBytes_leavesTheStoredFormIfNobodyHoldsTheBytes(t *testing.T) {
+func TestPinText_leavesTheStoredFormIfNobodyHoldsTheText(t *testing.T) {
 	_, stored := compactTexts(t, 1, 400)
-	stored[0].SharedBytes()
+	decodeText(stored[0])
 	heaptest.Collect()
 
-	if stored[0].PinSharedBytes() {
+	if stored[0].PinText() {
 		t.Error("the object is pinned")
 	}
 }
 
-func TestPinSharedBytes_isSafeBesideReads(t *testing.T) {
+func TestPinText_isSafeBesideReads(t *testing.T) {
 	originals, stored := compactTexts(t, 3, 400)
 
 	var running sync.WaitGroup
 	for range 2 {
 		for n, o := range stored {
 			want := originals[n].AppendBytes(nil)
+			wantText := decodeText(originals[n])
 			running.Go(func() {
 				for range 100 {
-					shared := o.SharedBytes()
-					isPinned := o.PinSharedBytes()
-					if !bytes.Equal(shared, want) || !bytes.Equal(o.AppendBytes(nil), want) {
+					shared := decodeText(o)
+					isPinned := o.PinText()
+					if shared != wantText || !bytes.Equal(o.AppendBytes(nil), want) {
 						t.Errorf("%s has changed", o)
 					}
 					if isPinned {
-						o.UnpinSharedBytes()
+						o.UnpinText()
 					}
 					runtime.Gosched()
 				}
@@ -112,7 +210,7 @@ func relabelled(t *testing.T, count int) (originals, stored []*Object) {
 	return originals, stored
 }
 
-func TestPinSharedBytes_givesUpEarlierVersions(t *testing.T) {
+func TestPinText_givesUpEarlierVersions(t *testing.T) {
 	for _, count := range []int{2, 3} {
 		originals, stored := relabelled(t, count)
 		first, last := weak.Make(stored[0]), stored[count-1]
@@ -121,14 +219,14 @@ func TestPinSharedBytes_givesUpEarlierVersions(t *testing.T) {
 		}
 		clear(stored)
 
-		shared := last.SharedBytes()
-		if !last.PinSharedBytes() {
+		shared := decodeText(last)
+		if !last.PinText() {
 			t.Fatalf("the last of %d versions is not pinned", count)
 		}
 		runtime.KeepAlive(shared)
 		heaptest.CollectUntil(t, "the first version is freed", func() bool { return first.Value() == nil })
 
-		last.UnpinSharedBytes()
+		last.UnpinText()
 		expectSame(t, last, originals[count-1])
 		if last.StoredSize() > last.Size()*3/4 {
 			t.Errorf("%d of %d bytes are stored", last.StoredSize(), last.Size())
@@ -137,19 +235,19 @@ func TestPinSharedBytes_givesUpEarlierVersions(t *testing.T) {
 }
 
 // Each version is a patch of the one before, which gives up its own base while it is read.
-func TestPinSharedBytes_givesUpABaseBesideReads(t *testing.T) {
+func TestPinText_givesUpABaseBesideReads(t *testing.T) {
 	for range 20 {
 		originals, stored := relabelled(t, 3)
 		var running sync.WaitGroup
 		for n, o := range stored {
 			want := originals[n].AppendBytes(nil)
 			running.Go(func() {
-				shared := o.SharedBytes()
-				if o.PinSharedBytes() {
-					o.UnpinSharedBytes()
+				shared := decodeText(o)
+				if o.PinText() {
+					o.UnpinText()
 				}
-				if !bytes.Equal(shared, want) {
-					t.Errorf("the shared bytes of version %d have changed", n)
+				if shared != decodeText(originals[n]) {
+					t.Errorf("the text of version %d has changed", n)
 				}
 			})
 			running.Go(func() {

@@ -132,25 +132,22 @@ func TestHeap_isNearStockForTextThatIsListedRelabelledAndListedAgain(t *testing.
 	}
 }
 
-// withFiles gives a ConfigMap 64 values of 1 KB.
-func withFiles(n int, m *corev1.ConfigMap) {
-	m.Data = map[string]string{}
-	for file := range 64 {
-		m.Data[fmt.Sprint("file-", file)] = settings(64*n+file, 1000)
+// withFiles gives a ConfigMap a number of values, which have 64 KB together.
+func withFiles(files int) func(int, *corev1.ConfigMap) {
+	return func(n int, m *corev1.ConfigMap) {
+		m.Data = map[string]string{}
+		for file := range files {
+			m.Data[fmt.Sprint("file-", file)] = settings(files*n+file, 64_000/files)
+		}
 	}
 }
 
 func TestHeap_holdsOnlyTheValueThatIsKeptFromACopy(t *testing.T) {
 	heaptest.SkipIfRace(t)
 	const followed = 50
-	server := serveConfigMaps(func(n int, m *corev1.ConfigMap) {
-		if n < followed {
-			withFiles(n, m)
-		}
-	})
 
 	type reader func(context.Context, cache.Cache, string) *corev1.ConfigMap
-	for name, read := range map[string]reader{
+	readers := map[string]reader{
 		"Get": func(ctx context.Context, c cache.Cache, name string) *corev1.ConfigMap {
 			m := new(corev1.ConfigMap)
 			utilruntime.Must(c.Get(ctx, client.ObjectKey{Namespace: "n", Name: name}, m))
@@ -161,24 +158,34 @@ func TestHeap_holdsOnlyTheValueThatIsKeptFromACopy(t *testing.T) {
 			utilruntime.Must(c.List(ctx, &list, client.MatchingLabels{"name": name}))
 			return &list.Items[0]
 		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			server.expectHeap(t, 1, cache.Options{}, func(ctx context.Context, c cache.Cache) {
-				var revisions []string
-				for n := range 10 * followed {
-					m := read(ctx, c, fmt.Sprint("object-", n%followed))
-					revisions = append(revisions, m.Data["file-0"])
+	}
 
-					m.Data["file-0"] = settings(1e6+n, 1000)
-					m.ResourceVersion = fmt.Sprint(2 + n)
-					server.update(m)
-					if n%followed == followed-1 {
-						heaptest.Collect() // so that the next reads have to decode
-					}
-				}
-				holdUntilDone(ctx, revisions)
-			})
+	// With three files, the kept values are most of either heap.
+	for files, share := range map[int]float64{3: 1.05, 64: 1} {
+		server := serveConfigMaps(func(n int, m *corev1.ConfigMap) {
+			if n < followed {
+				withFiles(files)(n, m)
+			}
 		})
+		for name, read := range readers {
+			t.Run(fmt.Sprint(name, " of ", files, " files"), func(t *testing.T) {
+				server.expectHeap(t, share, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+					var revisions []string
+					for n := range 10 * followed {
+						m := read(ctx, c, fmt.Sprint("object-", n%followed))
+						revisions = append(revisions, m.Data["file-0"])
+
+						m.Data["file-0"] = settings(1e6+n, 64_000/files)
+						m.ResourceVersion = fmt.Sprint(2 + n)
+						server.update(m)
+						if n%followed == followed-1 {
+							heaptest.Collect() // so that the next reads have to decode
+						}
+					}
+					holdUntilDone(ctx, revisions)
+				})
+			})
+		}
 	}
 }
 
@@ -199,12 +206,12 @@ func TestHeap_holdsManyFilesOnceForEightLists(t *testing.T) {
 		scheme *runtime.Scheme
 		empty  client.ObjectList
 	}{
-		"ConfigMaps":       {serveConfigMaps(withFiles), nil, &corev1.ConfigMapList{}},
+		"ConfigMaps":       {serveConfigMaps(withFiles(64)), nil, &corev1.ConfigMapList{}},
 		"pods":             {serveProtobuf("Pod", pods), nil, &corev1.PodList{}},
 		"custom resources": {serveCustom(payloads, func(n int, p *customPod) { withArgs(n, &p.Spec) }), customScheme, &customPodList{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			test.server.expectHeap(t, 1.5, cache.Options{Scheme: test.scheme}, func(ctx context.Context, c cache.Cache) {
+			test.server.expectHeap(t, 1.2, cache.Options{Scheme: test.scheme}, func(ctx context.Context, c cache.Cache) {
 				for range 8 {
 					list := test.empty.DeepCopyObject().(client.ObjectList)
 					utilruntime.Must(c.List(ctx, list))
