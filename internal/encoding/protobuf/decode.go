@@ -158,7 +158,12 @@ func (p *Plan) appendElement(f *field, base unsafe.Pointer, data []byte, t tag) 
 	slice := (*sliceHeader)(unsafe.Add(base, f.offset))
 	if slice.length == slice.capacity {
 		count, _ := measureRun(data, t)
-		reflect.NewAt(p.goType, base).Elem().Field(f.index).Grow(count)
+		if f.sort == sortString && slice.length == 0 {
+			// Reflection would cost more than decoding a short list, and a Node has one for each image.
+			*(*[]string)(unsafe.Pointer(slice)) = make([]string, 0, count)
+		} else {
+			reflect.NewAt(p.goType, base).Elem().Field(f.index).Grow(count)
+		}
 
 		// Like DeepCopy, leave no spare capacity, so that two appends to a shared
 		// result do not overwrite each other. A server writes the elements of a list in
