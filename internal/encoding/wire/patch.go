@@ -274,25 +274,30 @@ func (e *patchEncoder) appendPatch(patch, window []byte, baseEnd, start int, lim
 	return appendLiteral(patch, window[written:])
 }
 
+// isHexDigit has only lower case, because that is what hex.Encode restores. It is a table
+// because a processor cannot predict whether the next byte of a digest is a letter.
+var isHexDigit = func() (table [256]bool) {
+	for _, c := range "0123456789abcdef" {
+		table[c] = true
+	}
+	return table
+}()
+
 // appendLiteral appends a literal to a patch. It packs long runs of hexadecimal
 // digits into half their length, because digests and container IDs make up much
 // of a patch.
 func appendLiteral(patch, literal []byte) []byte {
 	const minDigits = 16
 
-	// Only lower case counts, because that is what hex.Encode restores. A byte
-	// below either range wraps around.
-	isDigit := func(c byte) bool { return c-'0' < 10 || c-'a' < 6 }
-
 	// It is enough to look around every minDigits-th byte, because a run that
 	// is long enough must include one of them.
 	for at := minDigits - 1; at < len(literal); at += minDigits {
 		begin := at
 		end := at
-		for end < len(literal) && isDigit(literal[end]) {
+		for end < len(literal) && isHexDigit[literal[end]] {
 			end++
 		}
-		for begin > 0 && isDigit(literal[begin-1]) {
+		for begin > 0 && isHexDigit[literal[begin-1]] {
 			begin--
 		}
 
