@@ -186,10 +186,10 @@ func (i *SharedIndexInformer) Copy(object *wire.Object, listLength int) (copied,
 		return copyable.DeepCopyObject(), original
 	}
 
-	// Other text shares its long strings between copies too. i.texts keeps these while the
-	// object is hot.
+	// Other text shares its long strings between copies too. While the object is hot,
+	// i.texts keeps these in place of its stored form.
 	copied = i.encoder.valueOf(object)
-	if text := object.HeldText(); text != nil {
+	if text := object.TextToPin(); text != nil {
 		_, _ = i.texts.Read(object, listLength, func(*wire.Object) (any, error) { return text, nil })
 	}
 	return copied, nil

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"weak"
@@ -11,7 +12,7 @@ import (
 // Text hardly shrinks when it is stored, and is nearly all of its decoded value. A store
 // that held both would need more memory than client-go, which holds only the value. So
 // the decoded values of a text object share their long strings, as deep copies do. While
-// those have to stay anyway, they replace the stored form, together with the bytes between them.
+// those have to stay anyway, they replace the stored form: see textpin.go.
 
 // minSharedText is the size from which a text object shares its strings.
 const minSharedText = 1 << 10
@@ -35,7 +36,9 @@ type longData struct {
 	text    weak.Pointer[Text] // the last one that was made
 	// pins counts the calls of PinText that have not been undone. While it is positive,
 	// stored is that of text.
-	pins int
+	pins int32
+
+	awaitsFreeing bool // a cleanup is going to call forgetFreedStrings
 }
 
 // SharesText reports whether the object's decoded values share their long strings. That
@@ -75,7 +78,7 @@ func (o *Object) WithBytesToDecode(decode func(raw []byte, strings *chunk.String
 // sharingStrings returns the Strings for a decoding of raw, the object's bytes.
 func (l *longData) sharingStrings(raw []byte) *chunk.Strings {
 	return new(chunk.Sharing(func(part []byte) string {
-		if len(part) < minSharedString {
+		if len(part) < minSharedString(len(raw)) {
 			return string(part)
 		}
 
@@ -103,98 +106,34 @@ func (l *longData) rememberText(raw []byte) {
 	text := l.strings.split(raw)
 	l.text = weak.Make(text)
 
-	// Bytes that have not shrunk take hardly more memory as a Text, and need no second copy then.
+	// Bytes that have not shrunk would double the memory of a value that is held. As a Text
+	// they lose only what the allocator adds to each string, as it does in client-go.
 	if l.stored.Load().isWhole() {
 		l.stored.Store(&text.storage)
 	}
+
+	// A cleanup takes as much memory as the record of a few strings does.
+	if len(l.strings) > 2 && !l.awaitsFreeing {
+		l.forgetFreedStrings()
+	}
 }
 
-// HeldText returns the object's Text, or nil unless most of its bytes are in strings that
-// decoded values have shared, and that are still in memory.
-func (o *Object) HeldText() *Text {
-	if !o.SharesText() {
-		return nil
-	}
-	o.long.mu.Lock()
-	defer o.long.mu.Unlock()
-	return o.heldTextLocked()
-}
-
-func (o *Object) heldTextLocked() *Text {
-	text := o.long.text.Value()
-	if text == nil && o.long.strings.heldSize() > o.Size()/2 {
-		o.WithBytes(func(raw []byte) { text = o.long.strings.split(raw) })
-		o.long.text = weak.Make(text)
-	}
-	return text
-}
-
-// PinText lets the result of HeldText replace the stored form, because the caller is going
-// to hold its strings for long. It does nothing and returns false if there is no such result.
-// If it returns true, the caller must call UnpinText when it lets go.
-func (o *Object) PinText() (isPinned bool) {
-	if !o.SharesText() {
-		return false
-	}
-	o.long.mu.Lock()
-	defer o.long.mu.Unlock()
-
-	// Earlier versions may be in memory only for this one, so it gives them up. A short patch
-	// of another object takes too little memory to be worth making again.
-	base := o.currentBase()
-	worthSaving := o.Size() / 16
-	if o.earlierVersionsSize() >= worthSaving {
-		base = nil
-	} else if o.StoredSize() < worthSaving {
-		return false
-	}
-
-	text := o.heldTextLocked()
-	if text == nil {
-		return false
-	}
-
-	pinned := new(*text)
-	pinned.base = base
-	o.long.pins++
-	o.long.text = weak.Make(pinned)
-	o.long.stored.Store(&pinned.storage)
-	return true
-}
-
-// earlierVersionsSize returns the stored size of those bases that have the object's own key.
-func (o *Object) earlierVersionsSize() (size int) {
-	for base := o.currentBase(); base != nil; base = base.currentBase() {
-		if base.Key() == o.Key() {
-			size += base.StoredSize()
-		}
-	}
-	return size
-}
-
-// UnpinText undoes a successful PinText. The last call compacts the bytes
-// again, against the base that they had before, unless that was given up.
-func (o *Object) UnpinText() {
-	o.long.mu.Lock()
-	defer o.long.mu.Unlock()
-
-	o.long.pins--
-	if o.long.pins > 0 {
+// forgetFreedStrings drops the record of the strings once all of them have been freed. For an
+// object with many files, it may be larger than the stored form. The caller holds l.mu.
+func (l *longData) forgetFreedStrings() {
+	held := l.strings.anyHeld()
+	l.awaitsFreeing = held != nil
+	if held == nil {
+		l.strings = nil
 		return
 	}
 
-	work := scratchPool.Get().(*scratch)
-	defer work.release()
-
-	o.WithBytes(func(raw []byte) {
-		plain := storage{data: unsafeString(raw), base: o.currentBase()}
-		if plain.base != nil {
-			search := baseSearch{scratch: work, object: o, raw: raw}
-			search.encode(plain.base)
-			work.best, work.patch = work.patch, work.best
-			plain.data = unsafeString(work.best)
-			plain.patched = true
+	// The pointer is weak, or a program that keeps the string would hold the stored form too.
+	runtime.AddCleanup(held, func(pointer weak.Pointer[longData]) {
+		if l := pointer.Value(); l != nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.forgetFreedStrings()
 		}
-		o.long.stored.Store(new(work.squeeze(o, plain).clone()))
-	})
+	}, weak.Make(l))
 }

@@ -7,9 +7,9 @@ import (
 	"weak"
 )
 
-// minSharedString is the length from which decoded values share a string. A shorter one is
-// not worth the 32 bytes that remembering it takes for as long as its object is stored.
-const minSharedString = 512
+// minSharedString returns the length from which the decoded values of an object of a size share
+// a string. Many shorter ones would not be worth the 64 bytes that each takes in a Text and here.
+func minSharedString(size int) int { return min(512, size/4) }
 
 // textStrings remembers the long strings that decoders have made of one object's bytes. They
 // are sorted by their position, and do not overlap.
@@ -76,6 +76,16 @@ func (t textStrings) heldSize() (size int) {
 		}
 	}
 	return size
+}
+
+// anyHeld returns the first byte of a string that is still in memory, or nil.
+func (t textStrings) anyHeld() *byte {
+	for _, s := range t {
+		if first := s.first.Value(); first != nil {
+			return first
+		}
+	}
+	return nil
 }
 
 // split returns raw, the object's bytes, as the strings and the gaps between them.

@@ -61,6 +61,18 @@ func holding(empty client.ObjectList) func(context.Context, cache.Cache) {
 	}
 }
 
+// holdingEightCopies is like holding for eight workers, whose lists are copies.
+func holdingEightCopies(empty client.ObjectList) func(context.Context, cache.Cache) {
+	return func(ctx context.Context, c cache.Cache) {
+		for range 8 {
+			list := empty.DeepCopyObject().(client.ObjectList)
+			utilruntime.Must(c.List(ctx, list))
+			holdUntilDone(ctx, list)
+			heaptest.Collect() // which frees whatever the copies do not hold
+		}
+	}
+}
+
 func holdUntilDone(ctx context.Context, value any) {
 	context.AfterFunc(ctx, func() { goruntime.KeepAlive(value) })
 }
@@ -211,16 +223,40 @@ func TestHeap_holdsManyFilesOnceForEightLists(t *testing.T) {
 		"custom resources": {serveCustom(payloads, func(n int, p *customPod) { withArgs(n, &p.Spec) }), customScheme, &customPodList{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			test.server.expectHeap(t, 1.2, cache.Options{Scheme: test.scheme}, func(ctx context.Context, c cache.Cache) {
-				for range 8 {
-					list := test.empty.DeepCopyObject().(client.ObjectList)
-					utilruntime.Must(c.List(ctx, list))
-					holdUntilDone(ctx, list)
-					heaptest.Collect() // which frees whatever the copies do not hold
-				}
-			})
+			test.server.expectHeap(t, 1.2, cache.Options{Scheme: test.scheme}, holdingEightCopies(test.empty))
 		})
 	}
+}
+
+func TestHeap_holdsTheTextOfSmallObjectsOnceForEightLists(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	server := serveCustom(payloads, func(n int, p *customPod) {
+		p.Spec = specWith(3, func(value int) string { return settings(3*n+value, 480) })
+	})
+	server.expectHeap(t, 1.2, cache.Options{Scheme: customScheme}, holdingEightCopies(&customPodList{}))
+}
+
+func TestHeap_isSmallForCopiesOfManyFiles(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	server := serveConfigMaps(func(_ int, m *corev1.ConfigMap) { withFiles(64)(0, m) })
+	server.expectHeap(t, 0.03, cache.Options{}, func(ctx context.Context, c cache.Cache) {
+		utilruntime.Must(c.List(ctx, &corev1.ConfigMapList{}))
+	})
+}
+
+func TestHeap_isSmallForListedObjectsWithTheSameLongAnnotations(t *testing.T) {
+	heaptest.SkipIfRace(t)
+	server := serveCustom(payloads, func(_ int, p *customPod) {
+		p.Annotations = map[string]string{}
+		for key := range 8 {
+			p.Annotations[fmt.Sprint("note-", key)] = settings(key, 2000)
+		}
+	})
+	server.expectHeap(t, 0.15, cache.Options{Scheme: customScheme}, func(ctx context.Context, c cache.Cache) {
+		for range 3 {
+			utilruntime.Must(c.List(ctx, &customPodList{}))
+		}
+	})
 }
 
 // serveCustom serves custom resources, which fill gives their content.
