@@ -42,7 +42,7 @@ type longData struct {
 }
 
 // SharesText reports whether the object's decoded values share their long strings. That
-// can change from true to false with its first decoding.
+// can change from true to false with a decoding.
 func (o *Object) SharesText() bool {
 	return o.long != nil && o.mayShareText() && !o.long.hasOnlyShortStrings.Load()
 }

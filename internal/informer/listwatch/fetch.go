@@ -20,7 +20,8 @@ import (
 // This file contains the one-time reads of a Source, for callers that need the
 // server's current answer instead of a cache's.
 
-// These limit the size and the duration of each page of Fetch.
+// These limit the size and the duration of each page of Fetch. If the field selector
+// BreaksPages, the whole list is one page.
 const (
 	fetchPageSize    = 500
 	fetchPageTimeout = time.Minute

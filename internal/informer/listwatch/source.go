@@ -252,6 +252,10 @@ const metadataKind = "PartialObjectMetadata"
 // listParameters returns the query parameters of a list. The server refuses a
 // resourceVersion beside a continue token.
 func (s *Source) listParameters(o protocol.ListOptions) url.Values {
+	if s.namespace() == "" && BreaksPages(s.options.FieldSelector) && !o.VersionOnly {
+		o.Limit = 0
+	}
+
 	q := s.selectorParameters()
 	if o.Limit > 0 {
 		q.Set("limit", strconv.FormatInt(o.Limit, 10))
@@ -272,6 +276,19 @@ func (s *Source) listParameters(o protocol.ListOptions) url.Values {
 		}
 	}
 	return q
+}
+
+// BreaksPages reports whether kube-apiserver would return wrong pages for a list of all
+// namespaces with a field selector. It does so if that selects one namespace. The continue token
+// of the first page is then relative to this namespace, but is read as relative to all of them.
+// So the later pages silently lack objects, or repeat them.
+func BreaksPages(fieldSelector string) bool {
+	selector, err := fields.ParseSelector(fieldSelector)
+	if err != nil {
+		return false
+	}
+	namespace, _ := selector.RequiresExactMatch(namespaceField)
+	return namespace != ""
 }
 
 // watchParameters returns the query parameters of a watch.
