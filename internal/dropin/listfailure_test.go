@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/harktest"
@@ -136,31 +135,4 @@ func expectSyncWithASlowTransform(w *contract.World, pages paging) {
 	case <-time.After(5 * time.Minute):
 	}
 	contract.Expect(w, "true []", w.Informer.HasSynced(), errs.Take())
-}
-
-// loseLaterPages imitates kube-apiserver for a kind that it does not cache, if a field selects
-// the namespace. Pages have two objects.
-func loseLaterPages(next http.RoundTripper, r *http.Request) (*http.Response, error) {
-	query := r.URL.Query()
-	switch {
-	case query.Has("continue"):
-		r = r.Clone(r.Context())
-		r.URL.RawQuery = "fieldSelector=metadata.name=none"
-	case query.Has("limit"):
-		r = paging{first: 2}.impose(r)
-	}
-	return next.RoundTrip(r)
-}
-
-func TestList_isCompleteIfAFieldSelectsTheNamespace(t *testing.T) {
-	contract.OnBoth(t, []contract.Backend{{IsOld: true}}, func(w *contract.World) {
-		w.Put("a=1", "b=1", "c=1")
-		config := w.Server.Config()
-		config.Wrap(flaky.Intercept(loseLaterPages))
-		w.Connect(config)
-		w.Build("", func(o *metav1.ListOptions) { o.FieldSelector = "metadata.namespace=default" })
-
-		w.Start()
-		contract.Expect(w, w.Differs("list-options", "[a=1 b=1]", "[a=1 b=1 c=1]"), w.Cached())
-	})
 }

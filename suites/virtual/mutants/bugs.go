@@ -231,7 +231,7 @@ var bugs = []bug{
 	{"unknown-event-skipped", "internal/dropin/response_lent.go", "!isChange(event.Type)", never},
 	{"index-panic-swallowed", informer + "store/index.go", "x.passesPanics", never},
 	{"list-keeps-order", "internal/dropin/read.go", "found[a], found[b] = found[b], found[a]", omit},
-	{"later-pages-lost", "internal/dropin/transport.go", `query.Del("limit")`, omit},
+	{"later-pages-lost", "internal/dropin/pages.go", `query.Del("limit")`, omit},
 	{"reflector-lacks-version", "internal/dropin/source.go", "updateVersion(s.runCtx, s.dummyReflector)", omit},
 	{"informer-name-ignored", "internal/dropin/generated/factory.go", "informer.SetMetrics(identify(factory, lw.Resource, example), nil)", omit},
 	{"wrap-ignores-selectors", "clientgo/harkinformers/factory.go", "lw := generated.Source(c, k.resource, clientOf, f.tweakListOptions)", "RIGHT\nif BUG { lw = generated.Source(c, k.resource, clientOf, nil) }"},
