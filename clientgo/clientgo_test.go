@@ -19,7 +19,7 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/dropin/generated"
+	"github.com/gocampus/hark/internal/dropin/adapter"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -138,7 +138,7 @@ func TestUse_logsAMistakeOnceAndLeavesTheStockInformer(t *testing.T) {
 	} {
 		contract.RunInBubble(t, name, func(t *testing.T) {
 			w := contract.NewWorld(t, contract.Plain[0], contract.ClientGo)
-			generated.ForgetLog()
+			adapter.ForgetLog()
 			pods := w.Factory.Core().V1().Pods()
 			for range 3 {
 				mistake.use(pods, w.Client.CoreV1())
@@ -155,7 +155,7 @@ func TestUse_logsAMistakeOnceAndLeavesTheStockInformer(t *testing.T) {
 func TestUse_mayBeCalledAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
-		generated.ForgetLog()
+		adapter.ForgetLog()
 		again := clientgo.Use(w.Factory.Core().V1().ConfigMaps(), w.Client.CoreV1().ConfigMaps)
 		contract.Expect(t, "true 0", again.Informer().GetIndexer() == w.Store, w.Logged.TakeCount("not active"))
 	})

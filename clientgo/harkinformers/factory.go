@@ -27,7 +27,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/gocampus/hark/internal/dropin/generated"
+	"github.com/gocampus/hark/internal/dropin/adapter"
 )
 
 // Wrap returns a factory that makes Hark's informer wherever the given one would
@@ -55,7 +55,7 @@ func Wrap(factory informers.SharedInformerFactory) informers.SharedInformerFacto
 	}
 
 	f := &wrappedFactory{SharedInformerFactory: factory}
-	if !f.readOptions() || !generated.CanCopyClients() {
+	if !f.readOptions() || !adapter.CanCopyClients() {
 		logUnreadable(factory)
 		return factory
 	}
@@ -63,7 +63,7 @@ func Wrap(factory informers.SharedInformerFactory) informers.SharedInformerFacto
 }
 
 func logUnreadable(factory any) {
-	generated.LogInactive(factory, "it cannot read the options of the factory or its client; "+
+	adapter.LogInactive(factory, "it cannot read the options of the factory or its client; "+
 		"wrap the result of client-go's constructor, or upgrade Hark")
 }
 
@@ -81,8 +81,8 @@ type wrappedFactory struct {
 func (f *wrappedFactory) readOptions() bool {
 	stock := f.SharedInformerFactory
 	return reflect.TypeOf(stock) == reflect.TypeOf(informers.NewSharedInformerFactory(nil, 0)) &&
-		generated.ReadField(&f.namespace, stock, "namespace") &&
-		generated.ReadField(&f.tweakListOptions, stock, "tweakListOptions")
+		adapter.ReadField(&f.namespace, stock, "namespace") &&
+		adapter.ReadField(&f.tweakListOptions, stock, "tweakListOptions")
 }
 
 // ForResource implements informers.SharedInformerFactory.
@@ -105,8 +105,8 @@ func (f *wrappedFactory) ForResource(resource schema.GroupVersionResource) (info
 func (f *wrappedFactory) informerOf(k *kind) cache.SharedIndexInformer {
 	return f.InformerFor(k.example, func(c kubernetes.Interface, resync time.Duration) cache.SharedIndexInformer {
 		clientOf := func() any { return k.clientOf(c, f.namespace) }
-		lw := generated.Source(c, k.resource, clientOf, f.tweakListOptions)
-		informer := generated.NewInformer(f.SharedInformerFactory, lw, k.example, resync)
+		lw := adapter.Source(c, k.resource, clientOf, f.tweakListOptions)
+		informer := adapter.NewInformer(f.SharedInformerFactory, lw, k.example, resync)
 		informer.AssumeSelectingListers()
 		return informer
 	})
@@ -117,7 +117,7 @@ func (f *wrappedFactory) informerOf(k *kind) cache.SharedIndexInformer {
 // place. A program's call of InformerFor never arrives here.
 type accessorFactory struct{ *wrappedFactory }
 
-// StockValue implements generated.Wrapper.
+// StockValue implements adapter.Wrapper.
 func (f accessorFactory) StockValue() any { return f.SharedInformerFactory }
 
 func (f accessorFactory) InformerFor(

@@ -29,7 +29,7 @@ import (
 	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/dropin/generated"
+	"github.com/gocampus/hark/internal/dropin/adapter"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/heaptest"
@@ -337,7 +337,7 @@ func TestWrap_namesAnInformerAsUseDoes(t *testing.T) {
 func TestWrap_returnsAFactoryThatItCannotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Fakes[0], contract.HarkByWrap)
-		generated.ForgetLog()
+		adapter.ForgetLog()
 
 		// These fields must not be taken for client-go's.
 		own := &struct {

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/dropin/generated"
+	"github.com/gocampus/hark/internal/dropin/adapter"
 )
 
 // The dynamic and metadata factories have no InformerFor, so Hark adds its informers to
@@ -32,7 +32,7 @@ type resourceFactory[Client any] struct {
 // read sets the fields. It fails unless factory has the type of stock, and if that type
 // has an unknown field, which may be an option that Hark's informers would ignore.
 func (f *resourceFactory[Client]) read(factory, stock any) bool {
-	if reflect.TypeOf(factory) != reflect.TypeOf(stock) || !generated.CanCopyClients() {
+	if reflect.TypeOf(factory) != reflect.TypeOf(stock) || !adapter.CanCopyClients() {
 		return false
 	}
 
@@ -48,21 +48,21 @@ func (f *resourceFactory[Client]) read(factory, stock any) bool {
 func (f *resourceFactory[Client]) readField(factory any, name string) bool {
 	switch name {
 	case "client":
-		return generated.ReadField(&f.client, factory, name)
+		return adapter.ReadField(&f.client, factory, name)
 	case "namespace":
-		return generated.ReadField(&f.options.namespace, factory, name)
+		return adapter.ReadField(&f.options.namespace, factory, name)
 	case "defaultResync":
-		return generated.ReadField(&f.options.resync, factory, name)
+		return adapter.ReadField(&f.options.resync, factory, name)
 	case "tweakListOptions":
-		return generated.ReadField(&f.options.tweak, factory, name)
+		return adapter.ReadField(&f.options.tweak, factory, name)
 	case "transform":
-		return generated.ReadField(&f.options.transform, factory, name)
+		return adapter.ReadField(&f.options.transform, factory, name)
 	case "shardSelector":
-		return generated.ReadField(&f.options.shard, factory, name)
+		return adapter.ReadField(&f.options.shard, factory, name)
 	case "informers":
-		return generated.ReadField(&f.informers, factory, name)
+		return adapter.ReadField(&f.informers, factory, name)
 	case "lock":
-		f.mu = generated.Field[sync.Mutex](factory, name)
+		f.mu = adapter.Field[sync.Mutex](factory, name)
 		return f.mu != nil
 	case "startedInformers", "wg", "shuttingDown":
 		return true
@@ -94,9 +94,9 @@ type resourceOptions struct {
 }
 
 func (o resourceOptions) newInformer(
-	client any, resource schema.GroupVersionResource, clientOf generated.ClientFunc, example runtime.Object,
+	client any, resource schema.GroupVersionResource, clientOf adapter.ClientFunc, example runtime.Object,
 ) cache.SharedIndexInformer {
-	informer := dropin.New(generated.Source(client, resource, clientOf, o.tweak), example, o.resync, o.indexers)
+	informer := dropin.New(adapter.Source(client, resource, clientOf, o.tweak), example, o.resync, o.indexers)
 	informer.AssumeSelectingListers()
 
 	// These fail only after the start.

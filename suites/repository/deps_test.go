@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"internal/informer/listwatch", "internal/encoding/copies"},
 	{"internal/factory", "internal/encoding/decoded"},
 	{"informer", "internal/dropin"},
-	{"internal/dropin/generated"},
+	{"internal/dropin/adapter"},
 	{"clientgo"},
 	{"clientgo/harkinformers/..."},
 

@@ -1,7 +1,7 @@
-// Package generated connects the drop-in informer to the clients and informer
+// Package adapter connects the drop-in informer to the clients and informer
 // factories that Kubernetes' code generators make. clientgo and harkinformers
 // share it.
-package generated
+package adapter
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package generated
+package adapter
 
 import (
 	"k8s.io/apimachinery/pkg/api/meta"
