@@ -164,6 +164,9 @@ func importsByPackage(t *testing.T, root string) map[string][]string {
 		if _, none := err.(*build.NoGoError); none {
 			return nil
 		}
+		if err == nil && len(p.GoFiles) == 0 {
+			return nil
+		}
 		all[path] = p.Imports
 		return err
 	}))

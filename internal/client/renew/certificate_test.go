@@ -23,6 +23,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"k8s.io/client-go/transport"
 
+	"github.com/gocampus/hark/internal/testing/certtest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/testenv"
 )
@@ -60,18 +61,18 @@ func anonymous(*cluster, *rest.Config, string) {}
 func withToken(_ *cluster, config *rest.Config, user string) { config.BearerToken = user }
 
 func withCertificate(c *cluster, config *rest.Config, user string) {
-	config.CertData, config.KeyData = certificateOf(c.t, user)
+	config.CertData, config.KeyData = certtest.SelfSigned(c.t, user)
 }
 
 func withFiles(c *cluster, config *rest.Config, user string) {
-	certificate, key := certificateOf(c.t, user)
+	certificate, key := certtest.SelfSigned(c.t, user)
 	config.CertFile = c.newFile(certificate)
 	config.KeyFile = c.newFile(key)
 }
 
 // withPlugin adds a plugin that prints a certificate. Each run leaves a file "ran".
 func withPlugin(c *cluster, config *rest.Config, user string) {
-	certificate, key := certificateOf(c.t, user)
+	certificate, key := certtest.SelfSigned(c.t, user)
 	c.addPlugin(config, map[string]string{
 		"clientCertificateData": string(certificate),
 		"clientKeyData":         string(key),
@@ -163,7 +164,7 @@ func TestCredentials_renewTheCAUnlessAPluginSuppliesTokens(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
 			old := c.config(logIn, "new")
-			old.CAData, _ = certificateOf(t, "old authority")
+			old.CAData, _ = certtest.SelfSigned(t, "old authority")
 
 			got := c.write(must.Get(rest.HTTPClientFor(c.renewing(old, logIn))))
 			isRenewed := got == "accepted"
@@ -177,7 +178,7 @@ func TestCredentials_renewTheCAUnlessAPluginSuppliesTokens(t *testing.T) {
 func TestCredentials_renewAfterTheOldFilesAreGone(t *testing.T) {
 	c := newCluster(t)
 	old := c.config(withFiles, "old")
-	untrusted, _ := certificateOf(t, "old authority")
+	untrusted, _ := certtest.SelfSigned(t, "old authority")
 	old.CAData = nil
 	old.CAFile = c.newFile(untrusted)
 	client := must.Get(rest.HTTPClientFor(c.renewing(old, withCertificate)))
@@ -194,12 +195,12 @@ func TestCredentials_renewAfterTheOldFilesAreGone(t *testing.T) {
 
 func TestCredentials_renewACopyThatHasLoadedTheOldFiles(t *testing.T) {
 	withCertificateFile := func(c *cluster, config *rest.Config, user string) {
-		certificate, key := certificateOf(c.t, user)
+		certificate, key := certtest.SelfSigned(c.t, user)
 		config.CertFile = c.newFile(certificate)
 		config.KeyData = key
 	}
 	withKeyFile := func(c *cluster, config *rest.Config, user string) {
-		certificate, key := certificateOf(c.t, user)
+		certificate, key := certtest.SelfSigned(c.t, user)
 		config.CertData = certificate
 		config.KeyFile = c.newFile(key)
 	}
@@ -231,7 +232,7 @@ func TestCredentials_renewACopyThatHasLoadedFilesWhichAreThenOverwritten(t *test
 	config := c.renewing(c.config(withFiles, "old"), withCertificate)
 
 	// The copy keeps the old certificate, while the files get another valid one.
-	certificate, key := certificateOf(t, "new")
+	certificate, key := certtest.SelfSigned(t, "new")
 	if err := errors.Join(
 		rest.LoadTLSFiles(config),
 		os.WriteFile(config.CertFile, certificate, 0o600),

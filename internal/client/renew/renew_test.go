@@ -1,16 +1,10 @@
 package renew
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"io"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -23,6 +17,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
+	"github.com/gocampus/hark/internal/testing/certtest"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
 )
@@ -314,7 +309,7 @@ func TestCredentials_replaceClientCertificates(t *testing.T) {
 	defer s.Close()
 
 	user := func(name string) *rest.Config {
-		certificate, key := certificateOf(t, name)
+		certificate, key := certtest.SelfSigned(t, name)
 		return &rest.Config{
 			Host:     s.URL,
 			Insecure: true, CertData: certificate, KeyData: key,
@@ -353,9 +348,9 @@ func TestCredentials_keepARenewedCertificateWhenTheTokenChanges(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		config := &rest.Config{Host: s.URL, Insecure: true}
-		config.CertData, config.KeyData = certificateOf(t, "old")
+		config.CertData, config.KeyData = certtest.SelfSigned(t, "old")
 		loaded := rest.CopyConfig(config)
-		loaded.CertData, loaded.KeyData = certificateOf(t, "new")
+		loaded.CertData, loaded.KeyData = certtest.SelfSigned(t, "new")
 
 		Credentials(config, func() (*rest.Config, error) { return rest.CopyConfig(loaded), nil })
 		client, err := rest.HTTPClientFor(config)
@@ -376,32 +371,6 @@ func TestCredentials_keepARenewedCertificateWhenTheTokenChanges(t *testing.T) {
 			time.Sleep(minLoadInterval)
 		}
 	})
-}
-
-// certificateOf returns a self-signed certificate and its key, in PEM.
-func certificateOf(t *testing.T, name string) (certificate, key []byte) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: name},
-		NotAfter:     time.Now().Add(time.Hour),
-	}
-	signed, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	encoded, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
 }
 
 // collectingRun runs the tests, and then the garbage collector. client-go ends the

@@ -50,22 +50,23 @@ var controllerSuites = []suite{
 	{dir: "internal/controller/authorship"},
 	{dir: "internal/controller/finalizer"},
 	{dir: "internal/factory"},
+	{dir: "internal/factory/integration"},
 	{dir: "internal/manager"},
 	{dir: "internal/reads"},
 	{dir: "internal/writes"},
+	{dir: "internal/writes/integration"},
 }
 
 // suites returns the tests that may catch a bug, in the order in which they are
 // tried.
 func (b bug) suites() []suite {
-	own := suite{dir: path.Dir(b.file)}
+	own := suitesIn(path.Dir(b.file))
 
 	// The engine of the command "hark run" has a simulation of its own, which
 	// compares it with a model. Its tests also cover the packages below it.
 	if strings.HasPrefix(b.file, engine) {
-		own.dir = path.Clean(engine)
-		model := suite{dir: own.dir, tests: "^TestEngine_agreesWithAModel", simulation: true}
-		return []suite{model, own}
+		dir := path.Clean(engine)
+		return []suite{{dir: dir, tests: "^TestEngine_agreesWithAModel", simulation: true}, {dir: dir}}
 	}
 
 	// A bug that was written for one rule of the oracle must be caught by that rule.
@@ -99,8 +100,7 @@ func (b bug) suites() []suite {
 
 	// If the simulation cannot notice the bug, begin with the tests that can.
 	if dir, isBeyond := beyondSimulation[b.name]; isBeyond {
-		suites := []suite{{dir: path.Clean(dir)}}
-		suites = appendMissing(suites, []suite{own})
+		suites := appendMissing(suitesIn(path.Clean(dir)), own)
 		return appendMissing(suites, controllerSuites)
 	}
 
@@ -113,7 +113,16 @@ func (b bug) suites() []suite {
 	if b.concernsChildren() {
 		slices.Reverse(suites)
 	}
-	return appendMissing(append(suites, own, suite{dir: "suites/virtual/forms"}), controllerSuites)
+	return appendMissing(slices.Concat(suites, own, suitesIn("suites/virtual/forms")), controllerSuites)
+}
+
+// suitesIn returns all tests of a package, including those in its folder "integration".
+func suitesIn(dir string) []suite {
+	suites := []suite{{dir: dir}}
+	if _, err := os.Stat(dir + "/integration"); err == nil {
+		suites = append(suites, suite{dir: dir + "/integration"})
+	}
+	return suites
 }
 
 // concernsChildren reports whether the bug is in the code of Apply or Prune.

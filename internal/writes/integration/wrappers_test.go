@@ -1,4 +1,4 @@
-package writes_test
+package integration
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package factory_test
+package integration
 
 import (
 	"net/http"

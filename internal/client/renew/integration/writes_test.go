@@ -1,4 +1,4 @@
-package renew_test
+package integration
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/client/renew"
+	"github.com/gocampus/hark/internal/testing/certtest"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
@@ -46,12 +47,12 @@ func guard(t *testing.T, s *harktest.Server) *rest.Config {
 
 	config := &rest.Config{Host: proxy.URL, BearerToken: "new"}
 	config.CAData = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw})
-	config.CertData, config.KeyData = renew.CertificateOf(t, "new")
+	config.CertData, config.KeyData = certtest.SelfSigned(t, "new")
 	return config
 }
 
 func TestCredentials_applyARepeatedWriteOnceAndShowItInTheCache(t *testing.T) {
-	oldCertificate, oldKey := renew.CertificateOf(t, "old")
+	oldCertificate, oldKey := certtest.SelfSigned(t, "old")
 	for name, outdate := range map[string]func(*rest.Config){
 		"token": func(c *rest.Config) { c.BearerToken = "old" },
 		"client certificate": func(c *rest.Config) {

@@ -1,4 +1,0 @@
-package renew
-
-// CertificateOf is for the tests that import packages which depend on this one.
-var CertificateOf = certificateOf
