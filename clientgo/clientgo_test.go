@@ -3,7 +3,6 @@ package clientgo_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,7 +18,6 @@ import (
 	"github.com/gocampus/hark/clientgo"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/dropin/adapter"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/must"
 	"github.com/gocampus/hark/internal/testing/rig"
@@ -136,9 +134,8 @@ func TestUse_logsAMistakeOnceAndLeavesTheStockInformer(t *testing.T) {
 			clientgo.Use(pods, func() typedcorev1.PodInterface { return api.Pods("") })
 		}, misfit},
 	} {
-		contract.RunInBubble(t, name, func(t *testing.T) {
+		contract.RunInOwnProcess(t, name, func(t *testing.T) {
 			w := contract.NewWorld(t, contract.Plain[0], contract.ClientGo)
-			adapter.ForgetLog()
 			pods := w.Factory.Core().V1().Pods()
 			for range 3 {
 				mistake.use(pods, w.Client.CoreV1())
@@ -153,9 +150,8 @@ func TestUse_logsAMistakeOnceAndLeavesTheStockInformer(t *testing.T) {
 }
 
 func TestUse_mayBeCalledAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	contract.RunInOwnProcess(t, "silently", func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Plain[0], contract.Hark)
-		adapter.ForgetLog()
 		again := clientgo.Use(w.Factory.Core().V1().ConfigMaps(), w.Client.CoreV1().ConfigMaps)
 		contract.Expect(t, "true 0", again.Informer().GetIndexer() == w.Store, w.Logged.TakeCount("not active"))
 	})

@@ -29,7 +29,6 @@ import (
 	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/dropin/adapter"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/heaptest"
@@ -335,9 +334,8 @@ func TestWrap_namesAnInformerAsUseDoes(t *testing.T) {
 }
 
 func TestWrap_returnsAFactoryThatItCannotRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	contract.RunInOwnProcess(t, "and logs that once", func(t *testing.T) {
 		w := contract.NewWorld(t, contract.Fakes[0], contract.HarkByWrap)
-		adapter.ForgetLog()
 
 		// These fields must not be taken for client-go's.
 		own := &struct {

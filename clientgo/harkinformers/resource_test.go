@@ -16,7 +16,6 @@ import (
 	"github.com/gocampus/hark/clientgo/harkinformers"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/dropin"
-	"github.com/gocampus/hark/internal/dropin/adapter"
 	"github.com/gocampus/hark/internal/testing/contract"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -189,9 +188,8 @@ func TestResourceFactories_touchNoClientBeforeTheStart(t *testing.T) {
 
 func TestResourceFactories_stayAsTheyAreInsideAWrapperType(t *testing.T) {
 	for _, clientType := range resourceClients {
-		synctest.Test(t, func(t *testing.T) {
+		contract.RunInOwnProcess(t, clientType, func(t *testing.T) {
 			w := contract.NewWorld(t, contract.Backend{ClientType: clientType}, contract.HarkByWrap)
-			adapter.ForgetLog()
 			var own resourceFactory = &struct{ resourceFactory }{newStock(w)}
 			contract.Expect(t, "true true 1",
 				port(w, own) == own, port(w, own) == own, w.Logged.TakeCount("Hark is not active"))

@@ -19,6 +19,3 @@ func LogInactive(argument any, because string) {
 		klog.Background().Info("Hark is not active, because "+because, "argument", name)
 	}
 }
-
-// ForgetLog lets a test that is repeated see the messages of LogInactive again.
-func ForgetLog() { loggedInactive.Clear() }
