@@ -20,11 +20,13 @@ MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 # Compiler, linker and tests collect their garbage less often, which saves CPU. The limit keeps each of them small.
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
+# For builds that share little with the others. Writing debug information takes a fifth of the compiler's time, and go test discards it.
+NO_DWARF := -dwarf=false
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
 CONTROL_PLANE ?= $$(cd suites/real/cluster && $(GO) run ./cmd/hark-cluster build)
 
-.PHONY: help test test-rest test-all client-go lint race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
+.PHONY: help test test-rest test-all client-go client-go-all lint lint-rest race race-rest build parity parity-generated outages outages-real simulate oracle oracle-real soak fuzz mutants conformance cache-suite example-envtest checkers \
 	clientgo-real controllers compat browser recipes cross vuln bench bench-replicas bench-writes bench-tool images snapshot
 
 # This shows the targets of daily work, which are those with two # signs.
@@ -33,58 +35,61 @@ help:
 	@echo "CONTRIBUTING.md has the other targets."
 
 # make test leaves out these packages, which take the longest to compile and run, only use the library, or only serve tests.
-# The tests of writes, renew, election and factory make Go compile most of the library again.
 SLOW  := ./examples/... ./lessons/... ./harktest/... ./clientgo/harkinformers/internal/generate ./observe/tracing \
-	$(addprefix ./internal/,apiserver/... client/renew controller/authorship controller/finalizer dash election factory testing/... writes) \
+	$(addprefix ./internal/,apiserver/... dash testing/...) \
 	$(addprefix ./cmd/hark/internal/,engine root subcommand/demo/tour tracing) \
 	$(addprefix ./controllerruntime/,example/... production harkctrl/internal/scripted)
 QUICK  = $(filter-out $(shell $(GO) list $(SLOW)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) \
-	./suites/repository ./suites/virtual/mutants
+	$(shell $(GO) list ./suites/repository ./suites/virtual/mutants)
 
 # The tests skip go vet, because make lint runs it.
-test: ## the quick tests of the library, the tool and controllerruntime
+test: ## the short tests of the library, both drop-ins and the parts of the tool
 	@$(LESS_GC) $(GO) test -vet=off -short $(QUICK)
 
-test-rest: # the packages that make test leaves out, and the suites, with a few seeds of each long run
-	@$(LESS_GC) $(GO) test -vet=off -short $(SLOW) $(SUITES)
+test-rest: ## the other short tests: the tool's commands, the dashboard, harktest, lessons, examples and suites
+	@$(LESS_GC) $(GO) test -vet=off -short $(SLOW) $(filter-out $(QUICK),$(SUITES))
 
 test-all: ## all tests that need no real server or browser, at their full length
 	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./suites/bench/... $(SUITES)
 	$(LESS_GC) $(GO) test -vet=off -short ./suites/real/cluster/...
 
-# The tag adds the tests of what client-go 0.38 has introduced. The suites that are left out need controller-runtime.
-client-go: CLIENT_GO_TESTS = -short
-client-go: # the library's short tests and the tool's build with a newer client-go; CLIENT_GO=v0.38.0
-	$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) build ./cmd/hark/... ./examples/...
-	@$(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO) test -vet=off -tags clientgo38 $(CLIENT_GO_TESTS) \
-		./... ./suites/real/compat $(addprefix ./suites/virtual/,cases generated simulation soak)
+# The tag adds the tests of what client-go 0.38 has introduced. Packages that do not import Kubernetes keep their flags, and so are not compiled again.
+WITH_CLIENT_GO   = $(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO)
+CLIENT_GO_FLAGS := -tags clientgo38 $(foreach tree,k8s.io/api k8s.io/client-go github.com/gocampus/hark,-gcflags=$(tree)/...=$(NO_DWARF))
+
+client-go: # the short tests of what calls client-go, and the tool's build, with a newer client-go; CLIENT_GO=v0.38.0
+	@packages=$$(.ci/packages client-go) && $(WITH_CLIENT_GO) test $(CLIENT_GO_FLAGS) -vet=off -short $$packages
+	$(WITH_CLIENT_GO) build $(CLIENT_GO_FLAGS) ./cmd/hark/... ./examples/...
+
+# The suites that are left out need controller-runtime.
+client-go-all: # the same for all tests of the library and the tool, at their full length
+	@$(WITH_CLIENT_GO) test $(CLIENT_GO_FLAGS) -vet=off -timeout 30m \
+		$(PACKAGES) ./suites/real/compat $(addprefix ./suites/virtual/,cases generated simulation soak)
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
-lint: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
+lint lint-rest: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
 lint: ## gofmt, prettier, go mod tidy, and the linters of code and workflows
 	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 	"$$(.ci/tool prettier)" --check internal/dash/page/*.js
 	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
 	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
-	cd suites/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
 	"$$(.ci/tool actionlint)"
 
-# The concurrent parts of the library and the tool. That leaves out the API server in memory, the suites, lessons and examples,
-# and the tool's whole commands.
-CONCURRENT := . ./clientgo ./informer ./kube/... ./observe/... ./replicas ./workqueue ./internal/... ./controllerruntime/harkctrl/... \
-	$(addprefix ./cmd/hark/internal/,cmdutil console engine follow hook process runner subcommand/run)
+lint-rest: # golangci-lint for the module that needs k8s.io/kubernetes, which is slow to compile
+	cd suites/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
+
 # The race detector needs cgo, which many Go developers turn off by default.
-TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -timeout 60m
+TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -gcflags=all=$(NO_DWARF) -timeout 60m
 # These packages have concurrent tests that -short leaves out.
 RACE_LONG  := ./cmd/hark/internal/root ./harktest ./internal/controller ./internal/dash ./controllerruntime/harkctrl/... \
 	./controllerruntime/example/...
 
 race: ## the tests of the concurrent packages, with the race detector
-	$(TEST_RACE) -short $(CONCURRENT)
+	@packages=$$(.ci/packages race) && $(TEST_RACE) -short $$packages
 
 race-rest: # the same for the other packages, and for long tests
 	$(TEST_RACE) $(RACE_LONG)
-	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(CONCURRENT) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) $(SUITES)
+	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(shell .ci/packages race) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) $(SUITES)
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark
