@@ -30,7 +30,7 @@ import (
 )
 
 // This file implements the reads of a Cache that has neither a controller nor
-// informers, and static_write.go its writes. See hark.NewCache.
+// informers: see hark.NewCache. The files static_*.go let it reconcile and write.
 
 // staticSource provides the kinds of such a Cache. It is an interface so that a
 // program links the API server only if it calls NewStaticCache.
