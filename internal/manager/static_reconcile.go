@@ -72,6 +72,9 @@ func (s *staticObjects) beginReconcile(
 		seen:       new(seenChildren),
 		refusals:   new(factory.Refusals),
 	}
+
+	// The object's own apiVersion and kind choose among the given objects, because one Go type
+	// such as Unstructured may stand for several kinds.
 	t := reflect.TypeOf(object).Elem()
 	primary, err := r.kindToWrite(new(c.OfKind(cmp.Or(chosenKind, named))), t, named, raw.Key().Namespace != "")
 	if err != nil {

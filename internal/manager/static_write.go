@@ -45,6 +45,8 @@ func (r *staticReader) writableKindOf(c *Cache, t reflect.Type, content any) (*w
 		}
 	}
 
+	// Apply gives a configuration without a namespace that of its owner. So the lack of one
+	// points to a cluster-scoped kind only if the owner has none either.
 	named, namespace := headerOf(content)
 	hasNamespacedOwner := c.object != nil && c.object.Key().Namespace != ""
 	watched, err := r.kindToWrite(c, t, named, namespace != "" || hasNamespacedOwner)
@@ -75,14 +77,17 @@ func (r *staticReader) kindToWrite(
 		return nil, err
 	}
 	if len(given) > 0 {
+		// The server must be able to store the given objects, whatever the write suggests.
 		namespaced = hasNamespaces(given)
 	}
 
 	if err := r.startServer(); err != nil {
 		return nil, fmt.Errorf("hark: NewCache: %w", err)
 	}
-	typeName := wholeTypeOf(t).Name()
-	gvk = cmp.Or(gvk, named, r.server.DefinedKind(typeName), unnamedGroup.WithKind(typeName))
+	gvk = cmp.Or(gvk, r.guessKind(t, named))
+
+	// The objects of this type have been served under the invented kind, and the write would
+	// not find them under the one that it names.
 	if gvk.GroupVersion() == unnamedGroup && !named.Empty() && named != gvk {
 		return nil, fmt.Errorf("hark: set apiVersion and kind in the test's objects of the type %s", t)
 	}
@@ -92,4 +97,23 @@ func (r *staticReader) kindToWrite(
 		r.objects = append(r.objects, written)
 	}
 	return r.servedKindOf(c, t, gvk, namespaced)
+}
+
+// guessKind returns a kind for a Go type that neither client-go nor the given objects know.
+// named is the kind in the content of the write, or empty. The server must be started.
+func (r *staticReader) guessKind(t reflect.Type, named schema.GroupVersionKind) schema.GroupVersionKind {
+	// Apply refuses a configuration that names another kind than that of its Go type.
+	if !named.Empty() {
+		return named
+	}
+
+	// A test that gives a CRD wants its schema to apply, and by convention a Go type has the
+	// name of its kind.
+	typeName := wholeTypeOf(t).Name()
+	if defined := r.server.DefinedKind(typeName); !defined.Empty() {
+		return defined
+	}
+
+	// Typed objects seldom have an apiVersion, and a test should not need one just to run.
+	return unnamedGroup.WithKind(typeName)
 }
