@@ -14,7 +14,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// A rivalry is a row of the table in internal/apply/rivals.go.
+// A rivalry is a row of the table in internal/apply/contradictions.go.
 type rivalry struct {
 	name, kind string
 
