@@ -96,12 +96,12 @@ func (f *family) wantChild(data string) {
 }
 
 // wantRefusal checks that the last reconcile was refused, and has not touched an object.
-func (f *family) wantRefusal(stranger *corev1.Secret) {
+func (f *family) wantRefusal(foreign *corev1.Secret) {
 	f.t.Helper()
 	if err := *f.failure.Load(); !errors.Is(err, hark.ErrNotOwned) {
 		f.t.Errorf("Apply has returned %v; want ErrNotOwned", err)
 	}
-	rig.WantEqual(f.t, f.child().ResourceVersion, stranger.ResourceVersion)
+	rig.WantEqual(f.t, f.child().ResourceVersion, foreign.ResourceVersion)
 }
 
 func (f *family) patches() int {
@@ -205,42 +205,42 @@ func TestApply_sendsTheRequestIfTheCacheLacksSomething(t *testing.T) {
 	}
 }
 
-func TestApply_waitsForAStrangersObjectToGo(t *testing.T) {
+func TestApply_waitsForAForeignObjectToGo(t *testing.T) {
 	for _, delay := range []time.Duration{0, 10 * time.Second} {
 		testFamily(t, func(f *family) {
 			rig.Must(f.t, f.Delete(f.t.Context(), f.parent))
 			f.start()
 
-			// With a delay, the cache does not show the stranger.
+			// With a delay, the cache does not show the foreign object.
 			if delay > 0 {
 				f.Inject(harktest.Fault{Resource: "secrets", EventDelay: delay})
 			}
-			stranger := rig.Secret("default", "a", "")
-			rig.Must(f.t, f.Create(f.t.Context(), stranger))
+			foreign := rig.Secret("default", "a", "")
+			rig.Must(f.t, f.Create(f.t.Context(), foreign))
 			rig.Settle(time.Second)
 			f.parent = rig.ConfigMap("a", "x", "1")
 			rig.Must(f.t, f.Create(f.t.Context(), f.parent))
 			rig.Settle(time.Second)
-			f.wantRefusal(stranger)
+			f.wantRefusal(foreign)
 
-			rig.Must(f.t, f.Delete(f.t.Context(), stranger))
+			rig.Must(f.t, f.Delete(f.t.Context(), foreign))
 			rig.Settle(time.Minute)
 			f.wantChild("map[x:1]")
 		})
 	}
 }
 
-func TestApply_noticesThatAStrangerOutsideOfTheSelectorHasGone(t *testing.T) {
+func TestApply_noticesThatAForeignObjectOutsideOfTheSelectorHasGone(t *testing.T) {
 	testFamily(t, func(f *family) {
 		applyAs[corev1.Secret](f, hark.Owns[corev1.Secret]().WithLabelSelector("child"), secretOf)
-		stranger := rig.Secret("default", "a", "")
-		rig.Must(f.t, f.Create(f.t.Context(), stranger))
+		foreign := rig.Secret("default", "a", "")
+		rig.Must(f.t, f.Create(f.t.Context(), foreign))
 		f.start()
 		rig.Settle(5 * time.Minute)
-		f.wantRefusal(stranger)
+		f.wantRefusal(foreign)
 		rig.WantEqual(f.t, f.patches(), 6)
 
-		rig.Must(f.t, f.Delete(f.t.Context(), stranger))
+		rig.Must(f.t, f.Delete(f.t.Context(), foreign))
 		rig.Settle(time.Minute)
 		f.wantChild("map[x:1 y:2]")
 	})
@@ -249,14 +249,14 @@ func TestApply_noticesThatAStrangerOutsideOfTheSelectorHasGone(t *testing.T) {
 func TestApply_noticesAHandOverThatAFilterRejects(t *testing.T) {
 	testFamily(t, func(f *family) {
 		applyAs[corev1.Secret](f, hark.Owns(func(_, _ *corev1.Secret) bool { return false }), secretOf)
-		stranger := rig.Secret("default", "a", "")
-		stranger.StringData = nil
-		rig.Must(f.t, f.Create(f.t.Context(), stranger))
+		foreign := rig.Secret("default", "a", "")
+		foreign.StringData = nil
+		rig.Must(f.t, f.Create(f.t.Context(), foreign))
 		f.start()
-		f.wantRefusal(stranger)
+		f.wantRefusal(foreign)
 
 		owner := metav1.NewControllerRef(f.parent, corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-		f.change(stranger, func() { stranger.OwnerReferences = []metav1.OwnerReference{*owner} })
+		f.change(foreign, func() { foreign.OwnerReferences = []metav1.OwnerReference{*owner} })
 		f.wantChild("map[x:1 y:2]")
 	})
 }

@@ -7,24 +7,24 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// This file lists all that Apply ever removes of other writers. Two fields are rivals if the
-// Kubernetes API refuses them together. A field that guards something, such as a limit or
-// loadBalancerSourceRanges, does not belong here even then. A missing row only leaves the
-// server's error to a person.
+// This file lists all that Apply ever removes of other writers. Two fields contradict each
+// other if the Kubernetes API refuses them together. A field that guards something, such as a
+// limit or loadBalancerSourceRanges, does not belong here even then. A missing row only leaves
+// the server's error to a person.
 //
-// TestRivals in suites/real/conformance has a case for each row.
+// TestContradictions in suites/real/conformance has a case for each row.
 
-// A rivalRule returns the names of the fields of a map that cannot stay. It may also return
+// A removalRule returns the names of the fields of a map that cannot stay. It may also return
 // names that the configuration sets or that the map lacks, which are ignored.
-type rivalRule func(m mapStates) []string
+type removalRule func(m mapStates) []string
 
 // mapStates holds one map of the configuration, of the child, and of their merge.
 type mapStates struct{ given, live, merged map[string]any }
 
-// rivalRules are those of one kind, by the name of the field that holds the map.
-type rivalRules map[string]rivalRule
+// removalRules are those of one kind, by the name of the field that holds the map.
+type removalRules map[string]removalRule
 
-var podRules = rivalRules{
+var podRules = removalRules{
 	"containers":      withoutHandler("livenessProbe", "readinessProbe", "startupProbe"),
 	"initContainers":  withoutHandler("livenessProbe", "readinessProbe", "startupProbe"),
 	"lifecycle":       withoutHandler("postStart", "preStop"),
@@ -44,11 +44,11 @@ var podRules = rivalRules{
 
 var (
 	serviceKind  = schema.GroupKind{Kind: "Service"}
-	webhookRules = rivalRules{"clientConfig": oneOf("url", "service")}
+	webhookRules = removalRules{"clientConfig": oneOf("url", "service")}
 )
 
-// rulesByKind has all kinds that can have rivals. For their ports, see editedPort.
-var rulesByKind = map[schema.GroupKind]rivalRules{
+// rulesByKind has all kinds whose contradictions Apply removes. For their ports, see editedPort.
+var rulesByKind = map[schema.GroupKind]removalRules{
 	{Group: "apps", Kind: "Deployment"}:  podRules.with("strategy", oneStrategy),
 	{Group: "apps", Kind: "StatefulSet"}: podRules.with("updateStrategy", oneStrategy),
 	{Group: "apps", Kind: "DaemonSet"}:   podRules, // it may have a rollingUpdate with any type
@@ -67,8 +67,8 @@ var rulesByKind = map[schema.GroupKind]rivalRules{
 	{Group: "admissionregistration.k8s.io", Kind: "ValidatingWebhookConfiguration"}: webhookRules,
 }
 
-// listKeysOf returns the fields that identify the items of a list on the way to a rival, or
-// nil. They are needed only if nobody owns an item, because managedFields show them too.
+// listKeysOf returns the fields that identify the items of a list on the way to a map that has
+// a rule, or nil. They are needed only if nobody owns an item, because managedFields show them too.
 func listKeysOf(kind schema.GroupKind, list string) []string {
 	if rulesByKind[kind] == nil {
 		return nil
@@ -87,14 +87,14 @@ func listKeysOf(kind schema.GroupKind, list string) []string {
 	return nil
 }
 
-func (r rivalRules) with(name string, rule rivalRule) rivalRules {
+func (r removalRules) with(name string, rule removalRule) removalRules {
 	r = maps.Clone(r)
 	r[name] = rule
 	return r
 }
 
 // oneOf is for a map that may have only one of some fields. An empty string counts as absent.
-func oneOf(members ...string) rivalRule {
+func oneOf(members ...string) removalRule {
 	return func(m mapStates) []string {
 		isGiven := func(name string) bool { return m.given[name] != nil && m.given[name] != "" }
 		if slices.ContainsFunc(members, isGiven) {
@@ -113,7 +113,7 @@ func oneSource(m mapStates) []string {
 }
 
 // onlyWithType is for a field that needs a certain value in the field "type" beside it.
-func onlyWithType(name, needed string) rivalRule {
+func onlyWithType(name, needed string) removalRule {
 	return func(m mapStates) []string {
 		if given, _ := m.given["type"].(string); given != "" && given != needed {
 			return []string{name}
@@ -132,7 +132,7 @@ func oneStrategy(m mapStates) []string {
 
 // withoutHandler is for a map that holds probes or hooks. If the configuration drops the
 // handler of one, the rest of it cannot stay either, such as an edited timeout.
-func withoutHandler(names ...string) rivalRule {
+func withoutHandler(names ...string) removalRule {
 	return func(m mapStates) []string {
 		return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 			return !hasHandler(m.live[name]) || hasHandler(m.merged[name])
@@ -162,9 +162,9 @@ func editedPort(kind schema.GroupKind, port any, given []any, isOnly bool) int {
 	})
 }
 
-// restoredPort returns a given port with those fields of its edit that are no rivals. If the
-// name was edited too, it may be a port for something else, and passes on only its nodePort,
-// and only if no other port could want that.
+// restoredPort returns a given port with those fields of its edit that do not contradict it.
+// If the name was edited too, it may be a port for something else, and passes on only its
+// nodePort, and only if no other port could want that.
 func restoredPort(given, edited any, isOnly bool) any {
 	fields, _ := given.(map[string]any)
 	old, _ := edited.(map[string]any)

@@ -97,7 +97,7 @@ func TestDetached_wakesTheOwnerInEveryFormOfTheCache(t *testing.T) {
 	}
 }
 
-func TestDetached_wakesNoOwnerForAStrangerThatItHasRead(t *testing.T) {
+func TestDetached_wakesNoOwnerForAForeignObjectThatItHasRead(t *testing.T) {
 	testFamily(t, func(f *family) {
 		shared := rig.Secret("default", "shared", "")
 		rig.Must(f.t, f.Create(f.t.Context(), shared))

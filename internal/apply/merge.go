@@ -11,10 +11,10 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// A merger computes what an apply would make of a child, but leaves out the rivals of the
-// configuration. It has no schema, and learns from managedFields how the server divides the
-// child. Where they leave a doubt, it keeps the child's values. That is enough, because an
-// apply follows.
+// A merger computes what an apply would make of a child, but leaves out the fields that
+// contradict the configuration. It has no schema, and learns from managedFields how the server
+// divides the child. Where they leave a doubt, it keeps the child's values. That is enough,
+// because an apply follows.
 type merger struct {
 	kind schema.GroupKind
 
@@ -22,7 +22,7 @@ type merger struct {
 	// the other appliers, which are never removed.
 	own, others, applied *fieldpath.Set
 
-	// removed names the rivals that were left out.
+	// removed names the contradicting fields that were left out.
 	removed []string
 
 	// shared has the fields that the configuration has dropped, and that others own in part.
@@ -124,8 +124,8 @@ func (m *merger) mergeMaps(path fieldpath.Path, live, given map[string]any) map[
 		return merged
 	}
 	for _, name := range rule(mapStates{given, live, merged}) {
-		isRival := merged[name] != nil && given[name] == nil
-		if isRival && m.claimRemoval(below(path, fieldpath.FieldNameElement(name))) {
+		isInTheWay := merged[name] != nil && given[name] == nil
+		if isInTheWay && m.claimRemoval(below(path, fieldpath.FieldNameElement(name))) {
 			delete(merged, name)
 		}
 	}
@@ -227,12 +227,12 @@ func withDefaults(item any, defaults map[string]any) any {
 	return completed
 }
 
-// claimRemoval records a rival as removed and returns true, unless another manager has
+// claimRemoval records a field as removed and returns true, unless another manager has
 // applied a part of it.
-func (m *merger) claimRemoval(rival fieldpath.Path) bool {
-	if hasPartOf(m.applied, rival) {
+func (m *merger) claimRemoval(field fieldpath.Path) bool {
+	if hasPartOf(m.applied, field) {
 		return false
 	}
-	m.removed = append(m.removed, nameOf(rival))
+	m.removed = append(m.removed, nameOf(field))
 	return true
 }

@@ -100,9 +100,9 @@ func TestAdopt_followsTheRuleOfAReplicaSet(t *testing.T) {
 		testFamily(t, func(f *family) {
 			f.options.Watches[0] = f.options.Watches[0].Adopt()
 			prepare(f)
-			stranger := f.child()
+			foreign := f.child()
 			f.start()
-			f.wantRefusal(stranger)
+			f.wantRefusal(foreign)
 			rig.WantError(f.t, *f.failure.Load(), want)
 		})
 	}
@@ -171,12 +171,12 @@ func TestApply_runsARefusedOwnerAgainOnlyIfTheRefusalMayEnd(t *testing.T) {
 			calls := f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
 				return hark.Permanent(rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, secretOf(parent))))
 			})
-			stranger := f.createOrphan(func(s *corev1.Secret) { s.Labels = nil })
+			foreign := f.createOrphan(func(s *corev1.Secret) { s.Labels = nil })
 			f.start()
 
-			f.change(stranger, func() { stranger.Data["password"] = []byte("rotated") })
+			f.change(foreign, func() { foreign.Data["password"] = []byte("rotated") })
 			rig.WantEqual(f.t, calls.Load(), 1)
-			f.change(stranger, func() { stranger.Labels = map[string]string{"child": "yes"} })
+			f.change(foreign, func() { foreign.Labels = map[string]string{"child": "yes"} })
 			if adopts {
 				f.wantChild("map[password:rotated x:1 y:2]")
 			} else {
@@ -208,7 +208,7 @@ func TestGet_letsTwoKeysStampASharedObjectInPeace(t *testing.T) {
 	})
 }
 
-func TestGet_endsNoBackoffForAChangeOfAStranger(t *testing.T) {
+func TestGet_endsNoBackoffForAChangeOfAForeignObject(t *testing.T) {
 	testFamily(t, func(f *family) {
 		shared := rig.Secret("default", "shared", "")
 		rig.Must(f.t, f.Create(f.t.Context(), shared))

@@ -85,7 +85,7 @@ func (w *write) explain(ctx context.Context, refusal error) error {
 		return refusal
 	}
 
-	names := w.suspectsOf(causes, owners)
+	names := w.foreignFieldsAt(causes, owners)
 	switch {
 	case len(names) == 0:
 		return refusal
@@ -96,8 +96,8 @@ func (w *write) explain(ctx context.Context, refusal error) error {
 		"which Apply does not remove; see %s)", refusal, strings.Join(names, ", "))
 }
 
-// suspectsOf names the fields of other writers that some causes point to, the closest first.
-func (w *write) suspectsOf(causes []pattern, owners *fieldOwners) []string {
+// foreignFieldsAt names the fields of other writers that some causes point to, the closest first.
+func (w *write) foreignFieldsAt(causes []pattern, owners *fieldOwners) []string {
 	// The fields beside a cause count too, because the error for a request above a limit
 	// names only the request. But the spec of a built-in kind has too many unrelated ones.
 	var around []pattern
@@ -124,10 +124,10 @@ func (w *write) suspectsOf(causes []pattern, owners *fieldOwners) []string {
 		if e.Manager == w.manager || e.Subresource == "status" {
 			continue
 		}
-		isSuspect := func(path fieldpath.Path) bool {
+		mayBeInTheWay := func(path fieldpath.Path) bool {
 			return !hasPartOf(owners.own, path) && (isInside(path) || isBeside(path))
 		}
-		for _, path := range findFields(e.set, isSuspect) {
+		for _, path := range findFields(e.set, mayBeInTheWay) {
 			name := fmt.Sprintf("%s by %q", nameOf(path), e.Manager)
 			if isInside(path) {
 				inside = append(inside, name)

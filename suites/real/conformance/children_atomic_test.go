@@ -34,7 +34,7 @@ func TestApply_replacesAnAtomicMapOfACustomResource(t *testing.T) {
 	}
 }
 
-func TestApply_startsOneRolloutForANewReferenceBesideARival(t *testing.T) {
+func TestApply_startsOneRolloutForANewReferenceBesideAContradiction(t *testing.T) {
 	withSecret := func(strategy, reference string) string {
 		return workload(strategy, "", "env: [{name: A, valueFrom: {secretKeyRef: {key: a, "+reference+"}}}]")
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
-// A rivalry is a row of the table in internal/apply/contradictions.go.
-type rivalry struct {
+// A forbiddenPair is a row of the table in internal/apply/contradictions.go.
+type forbiddenPair struct {
 	name, kind string
 
 	// child is in YAML, with %s where the other fields go.
@@ -26,8 +26,8 @@ type rivalry struct {
 	ours, theirs, pair string
 }
 
-// podRivalries returns the rows for a kind with a pod's spec, which goes where child has %s.
-func podRivalries(kind, child string) (rows []rivalry) {
+// podPairs returns the rows for a kind with a pod's spec, which goes where child has %s.
+func podPairs(kind, child string) (rows []forbiddenPair) {
 	const (
 		exec, tcp, http = "exec: {command: [a]}", "tcpSocket: {port: 80}", "httpGet: {port: 80}"
 		fromSecret      = "secretKeyRef: {name: s, key: k}"
@@ -38,7 +38,7 @@ func podRivalries(kind, child string) (rows []rivalry) {
 		return "volumes: [{name: v, emptyDir: {}}], containers: [{name: web, image: web, " + text + "}]"
 	}
 
-	for _, r := range []rivalry{
+	for _, r := range []forbiddenPair{
 		{name: "value", child: inContainer("env: [{name: A, %s}]"), ours: "value: a", theirs: "valueFrom: {" + fromSecret + "}"},
 		{name: "valueFrom", child: inContainer("env: [{name: A, %s}]"), ours: "valueFrom: {" + fromSecret + "}", theirs: "value: a"},
 		{name: "the source of a variable", child: inContainer("env: [{name: A, valueFrom: {%s}}]"),
@@ -71,8 +71,8 @@ const (
 	anyWorkload = "spec: {" + selector + podTemplate + "}"
 )
 
-func rivalries() []rivalry {
-	rows := podRivalries("apps/v1 Deployment", anyWorkload)
+func forbiddenPairs() []forbiddenPair {
+	rows := podPairs("apps/v1 Deployment", anyWorkload)
 
 	// The other kinds with a pod have the same rows.
 	for kind, child := range map[string]string{
@@ -83,7 +83,7 @@ func rivalries() []rivalry {
 		"v1 PodTemplate":           podTemplate,
 		"batch/v1 CronJob":         "spec: {schedule: '@daily', jobTemplate: {spec: {template: {spec: {restartPolicy: Never, %s}}}}}",
 	} {
-		rows = append(rows, podRivalries(kind, child)[0])
+		rows = append(rows, podPairs(kind, child)[0])
 	}
 
 	withPod := func(text string) string {
@@ -96,20 +96,20 @@ func rivalries() []rivalry {
 		nodePort         = "spec: {type: NodePort, ports: [%s]}"
 	)
 	return append(rows,
-		rivalry{"Recreate", "apps/v1 Deployment", withPod("strategy: {%s}"), "type: Recreate", surge, ""},
-		rivalry{"rollingUpdate", "apps/v1 Deployment", withPod("strategy: {%s}"), surge, "type: Recreate", ""},
-		rivalry{"OnDelete", "apps/v1 StatefulSet", withPod("updateStrategy: {%s}"), "type: OnDelete", partition, ""},
-		rivalry{"rollingUpdate", "apps/v1 StatefulSet", withPod("updateStrategy: {%s}"), partition, "type: OnDelete", ""},
-		rivalry{"a named port", "v1 Service", nodePort, "{name: http, port: 80}", "{name: http, port: 81}", ""},
-		rivalry{"an unnamed port", "v1 Service", nodePort, "{port: 80}", "{port: 81}", ""},
-		rivalry{"a port that has lost its name", "v1 Service", "spec: {ports: [%s]}", "{name: http, port: 80}", "{port: 81}", ""},
-		rivalry{"minAvailable", "policy/v1 PodDisruptionBudget", "spec: {%s}", "minAvailable: 0", "maxUnavailable: 1", ""},
-		rivalry{"defaultBackend", "networking.k8s.io/v1 Ingress", "spec: {defaultBackend: {%s}}",
+		forbiddenPair{"Recreate", "apps/v1 Deployment", withPod("strategy: {%s}"), "type: Recreate", surge, ""},
+		forbiddenPair{"rollingUpdate", "apps/v1 Deployment", withPod("strategy: {%s}"), surge, "type: Recreate", ""},
+		forbiddenPair{"OnDelete", "apps/v1 StatefulSet", withPod("updateStrategy: {%s}"), "type: OnDelete", partition, ""},
+		forbiddenPair{"rollingUpdate", "apps/v1 StatefulSet", withPod("updateStrategy: {%s}"), partition, "type: OnDelete", ""},
+		forbiddenPair{"a named port", "v1 Service", nodePort, "{name: http, port: 80}", "{name: http, port: 81}", ""},
+		forbiddenPair{"an unnamed port", "v1 Service", nodePort, "{port: 80}", "{port: 81}", ""},
+		forbiddenPair{"a port that has lost its name", "v1 Service", "spec: {ports: [%s]}", "{name: http, port: 80}", "{port: 81}", ""},
+		forbiddenPair{"minAvailable", "policy/v1 PodDisruptionBudget", "spec: {%s}", "minAvailable: 0", "maxUnavailable: 1", ""},
+		forbiddenPair{"defaultBackend", "networking.k8s.io/v1 Ingress", "spec: {defaultBackend: {%s}}",
 			"service: {name: a, port: {number: 80}}", "resource: {kind: Bucket, name: a}", ""},
-		rivalry{"the port of a backend", "networking.k8s.io/v1 Ingress", "spec: {defaultBackend: {service: {name: a, port: {%s}}}}",
+		forbiddenPair{"the port of a backend", "networking.k8s.io/v1 Ingress", "spec: {defaultBackend: {service: {name: a, port: {%s}}}}",
 			"number: 80", "name: http", ""},
-		rivalry{"url", "admissionregistration.k8s.io/v1 MutatingWebhookConfiguration", webhook, url, service, ""},
-		rivalry{"service", "admissionregistration.k8s.io/v1 ValidatingWebhookConfiguration", webhook, service, url, ""},
+		forbiddenPair{"url", "admissionregistration.k8s.io/v1 MutatingWebhookConfiguration", webhook, url, service, ""},
+		forbiddenPair{"service", "admissionregistration.k8s.io/v1 ValidatingWebhookConfiguration", webhook, service, url, ""},
 	)
 }
 
@@ -136,9 +136,9 @@ func (h *household) wantRefusedByTheAPI(text string) {
 	}
 }
 
-func TestRivals_areRefusedByTheAPIAndRemovedByApply(t *testing.T) {
+func TestContradictions_areRefusedByTheAPIAndRemovedByApply(t *testing.T) {
 	config := realConfig(t)
-	for _, r := range rivalries() {
+	for _, r := range forbiddenPairs() {
 		_, kind, _ := strings.Cut(r.kind, " ")
 		t.Run(kind+"/"+r.name, func(t *testing.T) {
 			h := newHousehold(t, config, r.kind)
@@ -161,7 +161,7 @@ func TestRivals_areRefusedByTheAPIAndRemovedByApply(t *testing.T) {
 	}
 }
 
-func TestRivals_includeTheRestOfADroppedHandler(t *testing.T) {
+func TestContradictions_includeTheRestOfADroppedHandler(t *testing.T) {
 	config := realConfig(t)
 	const (
 		inSidecar = "containers: [{name: web, image: web}], initContainers: [{name: side, image: side, restartPolicy: Always, %s}]"
@@ -190,7 +190,7 @@ func TestRivals_includeTheRestOfADroppedHandler(t *testing.T) {
 	}
 }
 
-func TestRivals_leaveTheNodePortToAPortThatHasLostItsName(t *testing.T) {
+func TestContradictions_leaveTheNodePortToAPortThatHasLostItsName(t *testing.T) {
 	h := newHousehold(t, realConfig(t), "v1 Service")
 	const text = "spec: {type: NodePort, ports: [{name: http, port: 80}]}"
 	o := h.onHark()
@@ -202,7 +202,7 @@ func TestRivals_leaveTheNodePortToAPortThatHasLostItsName(t *testing.T) {
 	rig.WantEqual(t, h.content(), want)
 }
 
-func TestRivals_leaveTheOtherFieldsOfAnEditedPort(t *testing.T) {
+func TestContradictions_leaveTheOtherFieldsOfAnEditedPort(t *testing.T) {
 	h := newHousehold(t, realConfig(t), "v1 Service")
 	const text = "spec: {ports: [{name: http, port: 80}]}"
 	o := h.onHark()

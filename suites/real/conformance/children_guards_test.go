@@ -88,7 +88,7 @@ var guardCases = []guardCase{{
 	install: fillQuotaOfNodePorts, named: "exceeded quota",
 }, {
 	// The first refusal is a 422 here, so a repair is tried.
-	name: "a full quota beside a rival", kind: "v1 Service",
+	name: "a full quota beside a contradiction", kind: "v1 Service",
 	before:  "spec: {type: NodePort, ports: [{name: a, port: 80}]}",
 	edit:    "[{op: add, path: /spec/ports/0/port, value: 82}, {op: add, path: /spec/ports/-, value: {name: debug, port: 90}}]",
 	after:   "spec: {type: NodePort, ports: [{name: a, port: 80}, {name: b, port: 81}]}",
@@ -113,7 +113,7 @@ var guardCases = []guardCase{{
 	after: workload("", "", "resources: {requests: {cpu: 3}}"),
 	named: `resources.limits.cpu by "admin"`,
 }, {
-	name: "a limit beside a rival", kind: "apps/v1 Deployment", before: workload("", "", "resources: {requests: {cpu: 1}}"),
+	name: "a limit beside a contradiction", kind: "apps/v1 Deployment", before: workload("", "", "resources: {requests: {cpu: 1}}"),
 	edit:  "[{op: add, path: " + inContainer + "/resources/limits, value: {cpu: 2}}]",
 	after: workload("strategy: {type: Recreate}", "", "resources: {requests: {cpu: 3}}"),
 	named: `resources.limits.cpu by "admin"`,
