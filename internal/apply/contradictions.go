@@ -67,10 +67,17 @@ var rulesByKind = map[schema.GroupKind]removalRules{
 	{Group: "admissionregistration.k8s.io", Kind: "ValidatingWebhookConfiguration"}: webhookRules,
 }
 
+// isKnownKind reports whether a kind is one of the built-in kinds in rulesByKind. Only for those
+// does this package know which fields identify the items of a list, and which maps are atomic.
+func isKnownKind(kind schema.GroupKind) bool {
+	_, exists := rulesByKind[kind]
+	return exists
+}
+
 // listKeysOf returns the fields that identify the items of a list on the way to a map that has
 // a rule, or nil. They are needed only if nobody owns an item, because managedFields show them too.
 func listKeysOf(kind schema.GroupKind, list string) []string {
-	if rulesByKind[kind] == nil {
+	if !isKnownKind(kind) {
 		return nil
 	}
 	switch list {
@@ -149,7 +156,7 @@ func hasHandler(probe any) bool {
 // returns the index of the given port that this one is an edit of, or -1. The names of ports
 // are unique, and a Service's port may lack one only if it is the only port.
 func editedPort(kind schema.GroupKind, port any, given []any, isOnly bool) int {
-	if rulesByKind[kind] == nil {
+	if !isKnownKind(kind) {
 		return -1
 	}
 	name, _ := fieldOf(port, "name").(string)

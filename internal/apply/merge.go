@@ -76,7 +76,7 @@ func (m *merger) isAtomic(path fieldpath.Path) bool {
 		return false
 	}
 
-	if rulesByKind[m.kind] != nil {
+	if isKnownKind(m.kind) {
 		name := strings.ToLower(lastName(path))
 		return strings.HasSuffix(name, "selector") || strings.HasSuffix(name, "ref")
 	}
@@ -199,7 +199,7 @@ func (m *merger) mergeItems(path fieldpath.Path, keyNames []string, live, given 
 // manager owns an item, but not a field of its key, the server has added that value.
 func (m *merger) keyDefaults(list fieldpath.Path) map[string]any {
 	defaults := map[string]any{}
-	if rulesByKind[m.kind] != nil {
+	if isKnownKind(m.kind) {
 		defaults["protocol"] = "TCP" // for the case that all ports have been edited
 	}
 
