@@ -68,19 +68,32 @@ func (m *merger) merge(path fieldpath.Path, live, given any) any {
 // fields it would be invalid, or be something that nobody has asked for.
 //
 // Nobody owns a part of such a map. But that is also true of one that was written empty, and
-// that a webhook has filled, which is common in the metadata and in built-in kinds. There, only
-// selectors and references count.
+// that a webhook has filled, which is common in the metadata and in built-in kinds. There, the
+// name decides.
 func (m *merger) isAtomic(path fieldpath.Path) bool {
 	hasOwnedParts := !setBelow(m.own, path).Empty() || !setBelow(m.others, path).Empty()
-	if hasOwnedParts || path[0].Equals(metadataElement) {
+	switch {
+	case hasOwnedParts:
 		return false
-	}
-
-	if isKnownKind(m.kind) {
-		name := strings.ToLower(lastName(path))
-		return strings.HasSuffix(name, "selector") || strings.HasSuffix(name, "ref")
+	case isKnownKind(m.kind), path[0].Equals(metadataElement):
+		return isAtomicName(lastName(path))
 	}
 	return m.own.Has(path) || m.others.Has(path)
+}
+
+// isAtomicName reports whether the maps in a field of a known kind are atomic. Most of those
+// are selectors and references. A test compares the answers with the schema of client-go, which
+// is too large to be parsed in each program for this.
+func isAtomicName(name string) bool {
+	switch name {
+	case "ownerReferences", "imagePullSecrets", "evictionResponders", "dataSource",
+		"requiredDuringSchedulingIgnoredDuringExecution", "resource", "port":
+		return true
+	case "dataSourceRef":
+		return false
+	}
+	name = strings.ToLower(name)
+	return strings.HasSuffix(name, "selector") || strings.HasSuffix(name, "ref")
 }
 
 // withoutDropped returns what stays of a value that the configuration lacks, or absent.
