@@ -13,7 +13,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 
@@ -22,28 +21,6 @@ import (
 	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
-
-// widgetDefinition returns the CRD of rig.Widget. Its plural cannot be guessed
-// from the kind.
-func widgetDefinition(scope string) *unstructured.Unstructured {
-	anything := map[string]any{"openAPIV3Schema": map[string]any{
-		"type":                                 "object",
-		"x-kubernetes-preserve-unknown-fields": true,
-	}}
-	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "apiextensions.k8s.io/v1",
-		"kind":       "CustomResourceDefinition",
-		"metadata":   map[string]any{"name": "widgetry.example.com"},
-		"spec": map[string]any{
-			"group": "example.com",
-			"scope": scope,
-			"names": map[string]any{"kind": "Widget", "plural": "widgetry"},
-			"versions": []any{map[string]any{
-				"name": "v1", "served": true, "storage": true, "schema": anything,
-			}},
-		},
-	}}
-}
 
 // readingWidgets returns options for a controller that reads an optional kind,
 // adds the outcome to seen, and then parks the key.
@@ -87,7 +64,7 @@ func TestOptional_followsAKindThatComesAndGoes(t *testing.T) {
 				rig.Settle(time.Hour)
 				seen.Want(t, "")
 
-				definition := widgetDefinition(scope)
+				definition := rig.WidgetDefinition(scope)
 				rig.Must(t, w.Create(t.Context(), definition))
 				rig.Settle(longestBackoff)
 				seen.Want(t, "not found")
@@ -124,7 +101,7 @@ func TestOptional_followsAKindThatReturnsAtOnce(t *testing.T) {
 		seen.Want(t, "missing")
 
 		for range 4 {
-			definition := widgetDefinition("Namespaced")
+			definition := rig.WidgetDefinition("Namespaced")
 			rig.Must(t, w.Create(t.Context(), definition))
 			rig.Settle(2 * time.Second)
 			seen.Want(t, "not found")
@@ -148,7 +125,7 @@ func TestOptional_tellsAForbiddenKindFromAMissingOne(t *testing.T) {
 		rig.Settle(time.Hour)
 		seen.Want(t, "missing")
 
-		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Must(t, w.Create(t.Context(), rig.WidgetDefinition("Namespaced")))
 		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
 		rig.Settle(longestBackoff)
 		seen.Want(t, "unknown")
@@ -170,7 +147,7 @@ func TestOptional_isCompleteForTheFirstReconcileAndShowsOwnWrites(t *testing.T) 
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Create(t.Context(), rig.ConfigMap("a")))
-		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Must(t, w.Create(t.Context(), rig.WidgetDefinition("Namespaced")))
 		rig.Must(t, w.Create(t.Context(), rig.NewWidget("a", int64(1))))
 		w.Inject(harktest.Fault{Resource: "widgetry", Delay: 3 * time.Second})
 
@@ -285,7 +262,7 @@ func TestWatches_beginsSoonAfterTheDefinitionOfARequiredKind(t *testing.T) {
 		rig.Settle(time.Hour)
 		seen.Want(t, "")
 
-		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Must(t, w.Create(t.Context(), rig.WidgetDefinition("Namespaced")))
 		rig.Settle(longestBackoff)
 		seen.Want(t, "not found")
 	})

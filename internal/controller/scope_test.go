@@ -421,7 +421,7 @@ func TestScope_worksWithAnOptionalKind(t *testing.T) {
 			rig.Settle(time.Second)
 			seen.Want(t, "missing")
 
-			rig.Must(t, w.Create(t.Context(), widgetDefinition(scope)))
+			rig.Must(t, w.Create(t.Context(), rig.WidgetDefinition(scope)))
 			rig.Settle(time.Minute)
 			if _, err := hark.Get[rig.Widget](
 				t.Context(), c.Cache(), hark.Key{Namespace: namespace, Name: "a"},
@@ -755,7 +755,7 @@ func TestScope_followsAnOptionalKindInEachNamespaceAtOnce(t *testing.T) {
 		// With jitter, the next retry may come 1.9 s from now. If it takes over an
 		// earlier answer of another namespace, the one that finds the CRD follows within
 		// 3.9 s. The slow namespace needs another 0.2 s.
-		definition := widgetDefinition("Namespaced")
+		definition := rig.WidgetDefinition("Namespaced")
 		rig.Must(t, w.Create(t.Context(), definition))
 		rig.Settle(6500 * time.Millisecond)
 		seen.WantLast(t, "not found")
@@ -843,7 +843,7 @@ func TestScope_tellsAStartingServerFromAnOptionalKindWithRolesOnly(t *testing.T)
 		rig.Settle(time.Hour)
 		seen.Want(t, "")
 
-		rig.Must(t, w.Create(t.Context(), widgetDefinition("Namespaced")))
+		rig.Must(t, w.Create(t.Context(), rig.WidgetDefinition("Namespaced")))
 		rig.Settle(longestBackoff)
 		seen.WantLast(t, "not found")
 	})

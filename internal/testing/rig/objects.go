@@ -51,6 +51,28 @@ type Widget struct {
 // WidgetGVK is the kind of a Widget.
 var WidgetGVK = schema.GroupVersionKind{Group: "example.com", Version: "v1", Kind: "Widget"}
 
+// WidgetDefinition returns the CRD of Widget. Its plural cannot be guessed
+// from the kind.
+func WidgetDefinition(scope string) *unstructured.Unstructured {
+	anything := map[string]any{"openAPIV3Schema": map[string]any{
+		"type":                                 "object",
+		"x-kubernetes-preserve-unknown-fields": true,
+	}}
+	return &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "apiextensions.k8s.io/v1",
+		"kind":       "CustomResourceDefinition",
+		"metadata":   map[string]any{"name": "widgetry.example.com"},
+		"spec": map[string]any{
+			"group": "example.com",
+			"scope": scope,
+			"names": map[string]any{"kind": "Widget", "plural": "widgetry"},
+			"versions": []any{map[string]any{
+				"name": "v1", "served": true, "storage": true, "schema": anything,
+			}},
+		},
+	}}
+}
+
 // NewWidget returns a Widget in the namespace default. The result is
 // unstructured, so that a test can pass a size such as a string, and get an
 // object that cannot be decoded into the type Widget.

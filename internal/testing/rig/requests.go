@@ -3,6 +3,7 @@ package rig
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -83,6 +84,22 @@ func SetData(
 	patch := fmt.Appendf(nil, `{"data":{%q:"%v"}}`, key, value)
 	return ErrorOf(api.ConfigMaps("default").Patch(
 		ctx, "a", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager}))
+}
+
+// ServeWidgets says whether the server serves the version of the WidgetDefinition that it
+// has. The objects stay either way.
+func ServeWidgets(t *testing.T, r Rig, isServed bool) {
+	patch := fmt.Appendf(nil, `[{"op":"replace","path":"/spec/versions/0/served","value":%t}]`, isServed)
+	Must(t, r.Patch(t.Context(), WidgetDefinition("Namespaced"), types.JSONPatchType, patch))
+	r.CloseWatches()
+}
+
+// Revoke makes the server forbid all requests in a namespace, as if the Role of the process
+// had been deleted there, until restore is called.
+func Revoke(r Rig, namespace string) (restore func()) {
+	restore = r.Inject(harktest.Fault{Namespace: namespace, Code: http.StatusForbidden})
+	r.CloseWatches() // the server authorizes a watch only at its start
+	return restore
 }
 
 // ErrorOf returns only the error of a call with two results.
