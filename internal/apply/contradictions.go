@@ -129,13 +129,9 @@ func onlyWithType(name, needed string) removalRule {
 	}
 }
 
-// oneStrategy is like onlyWithType, but the type may go too, since its default is the needed one.
-func oneStrategy(m mapStates) []string {
-	if m.given["rollingUpdate"] != nil && m.merged["type"] != "RollingUpdate" {
-		return []string{"type"}
-	}
-	return onlyWithType("rollingUpdate", "RollingUpdate")(m)
-}
+// oneStrategy never removes the type. Whoever has set OnDelete or Recreate wants to decide when
+// or how pods are replaced, so the type is a guard.
+var oneStrategy = onlyWithType("rollingUpdate", "RollingUpdate")
 
 // withoutHandler is for a map that holds probes or hooks. If the configuration drops the
 // handler of one, the rest of it cannot stay either, such as an edited timeout.

@@ -97,9 +97,7 @@ func forbiddenPairs() []forbiddenPair {
 	)
 	return append(rows,
 		forbiddenPair{"Recreate", "apps/v1 Deployment", withPod("strategy: {%s}"), "type: Recreate", surge, ""},
-		forbiddenPair{"rollingUpdate", "apps/v1 Deployment", withPod("strategy: {%s}"), surge, "type: Recreate", ""},
 		forbiddenPair{"OnDelete", "apps/v1 StatefulSet", withPod("updateStrategy: {%s}"), "type: OnDelete", partition, ""},
-		forbiddenPair{"rollingUpdate", "apps/v1 StatefulSet", withPod("updateStrategy: {%s}"), partition, "type: OnDelete", ""},
 		forbiddenPair{"a named port", "v1 Service", nodePort, "{name: http, port: 80}", "{name: http, port: 81}", ""},
 		forbiddenPair{"an unnamed port", "v1 Service", nodePort, "{port: 80}", "{port: 81}", ""},
 		forbiddenPair{"a port that has lost its name", "v1 Service", "spec: {ports: [%s]}", "{name: http, port: 80}", "{port: 81}", ""},

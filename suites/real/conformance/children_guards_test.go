@@ -123,6 +123,23 @@ var guardCases = []guardCase{{
 	after: workload("", "", ""),
 	named: `containers[name="side"].volumeMounts[mountPath="/a"] by "admin"`,
 }, {
+	name: "Recreate", kind: "apps/v1 Deployment", before: workload("", "", ""),
+	edit:  "spec: {strategy: {type: Recreate, rollingUpdate: null}}",
+	after: workload("strategy: {rollingUpdate: {maxSurge: 2}}", "", "args: [new]"),
+	named: `spec.strategy.type by "admin"`,
+}, {
+	name: "OnDelete", kind: "apps/v1 StatefulSet", before: workload("", "", ""),
+	edit:  "spec: {updateStrategy: {type: OnDelete, rollingUpdate: null}}",
+	after: workload("updateStrategy: {rollingUpdate: {partition: 1}}", "", "args: [new]"),
+	named: `spec.updateStrategy.type by "admin"`,
+}, {
+	// Without its nulls the configuration would pass, but the allowed one would be lost.
+	name: "a protected value in place of a forbidden null",
+	properties: `spec: {type: object, x-kubernetes-validations: [{rule: "self.protect || !oldSelf.protect", message: protected}],
+		properties: {ttl: {type: integer, nullable: true, default: 60}, protect: {type: boolean, default: false}}}`,
+	before: "spec: {ttl: 1}", edit: "spec: {protect: true}", after: "spec: {ttl: null, protect: null}",
+	named: `spec.protect by "admin"`,
+}, {
 	name: "hostPID", kind: "apps/v1 Deployment", before: workload("", "", ""),
 	edit: "[{op: add, path: " + inPod + "/hostPID, value: true}]", after: workload("", "shareProcessNamespace: true", ""),
 	named: "HostPID",

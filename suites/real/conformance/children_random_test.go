@@ -306,6 +306,13 @@ func (l *life) liftGuards(refusal error, before *unstructured.Unstructured) {
 			isNamed = isNamed || strings.Contains(refusal.Error(), path.Base(s.path)+` by "admin"`)
 			l.setAsAdmin(s, "")
 		}
+
+		// Another writer's type Recreate guards against a configuration that has only a rollingUpdate.
+		lacksType := strings.HasPrefix(l.configured[s], "{rollingUpdate:")
+		if lacksType && valueAt(before.Object, s.path+"/type") == "Recreate" {
+			isNamed = isNamed || strings.Contains(refusal.Error(), path.Base(s.path)+".type by ")
+			l.setAsAdmin(s, "")
+		}
 	}
 	if !isNamed {
 		l.fail("Apply names no guard: %v", refusal)
