@@ -13,6 +13,7 @@
 //	seen.go       checks that the child is still what the reconcile has read
 //	dropped.go    prepares the fields that an apply would not drop as users expect
 //	              (the apply)
+//	versions.go   moves managedFields out of the versions that a CRD has dropped
 //	repair.go     patches what no apply can write, with merge.go and contradictions.go
 //	refusal.go    names the other writers' fields that a lasting 422 points to
 //	unowned.go    removes the items that a change of the CRD has left without an owner

@@ -34,9 +34,22 @@ func newCustomHousehold(t *testing.T, config *rest.Config, properties string) *h
 	return h
 }
 
+// A crdVersion is a version of a CRD beside v1, with the same schema.
+type crdVersion struct {
+	name     string
+	isServed bool
+}
+
 // define creates or changes the CRD, and waits until the server uses its new schema.
-func (h *household) define(properties string) {
+func (h *household) define(properties string, others ...crdVersion) {
 	marker := "m" + strings.ToLower(rand.Text())
+	var versions []string
+	for _, v := range append([]crdVersion{{name: "v1", isServed: true}}, others...) {
+		versions = append(versions, fmt.Sprintf("{name: %s, served: %t, storage: %t, subresources: {status: {}}, "+
+			"schema: {openAPIV3Schema: {type: object, properties: {%s: {type: string}, %s}}}}",
+			v.name, v.isServed, v.name == "v1", marker, strings.Join(strings.Fields(properties), " ")))
+	}
+
 	var definition unstructured.Unstructured
 	rig.Must(h.t, yaml.Unmarshal(fmt.Appendf(nil, `
 apiVersion: apiextensions.k8s.io/v1
@@ -46,14 +59,8 @@ spec:
   group: %[1]s
   names: {kind: Thing, plural: things}
   scope: Namespaced
-  versions:
-  - name: v1
-    served: true
-    storage: true
-    subresources: {status: {}}
-    schema:
-      openAPIV3Schema: {type: object, properties: {%s: {type: string}, %s}}
-`, h.kind.GroupVersionKind().Group, marker, strings.Join(strings.Fields(properties), " ")), &definition))
+  versions: [%s]
+`, h.kind.GroupVersionKind().Group, strings.Join(versions, ", ")), &definition))
 	rig.Must(h.t, h.admin.Apply(h.t.Context(), client.ApplyConfigurationFromUnstructured(&definition)))
 
 	rig.Must(h.t, eventually(h.t, func() bool {
