@@ -350,3 +350,45 @@ func TestPrune_deletesTheFixturesOfAUnitTest(t *testing.T) {
 		}))
 	rig.WantEqual(t, len(rig.List[corev1.Secret](t, cache)), 0)
 }
+
+// keepForWidgets makes the controller keep the child that is named like each Widget. Widgets
+// are optional.
+func (f *family) keepForWidgets() {
+	f.options.Watches = append(f.options.Watches, hark.Reads[rig.Widget]().OfKind(rig.WidgetGVK).Optional())
+	f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+		widgets, err := hark.List[rig.Widget](ctx, c)
+		if err != nil && !errors.Is(err, hark.ErrKindMissing) {
+			return err
+		}
+		var keep []string
+		for _, widget := range widgets {
+			keep = append(keep, widget.Name)
+		}
+		return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), keep...)
+	})
+}
+
+func TestPrune_goesOnWithoutAnOptionalKind(t *testing.T) {
+	testFamily(t, func(f *family) {
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "web")))
+		f.keepForWidgets()
+		f.start()
+		f.wantSecrets()
+		rig.Must(f.t, *f.failure.Load())
+	})
+}
+
+func TestPrune_deletesNothingWhileAKindWithObjectsIsNotServed(t *testing.T) {
+	testFamily(t, func(f *family) {
+		rig.Must(f.t, f.Create(f.t.Context(), rig.WidgetDefinition("Namespaced")))
+		rig.Must(f.t, f.Create(f.t.Context(), rig.NewWidget("web", int64(1))))
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, "web")))
+		f.keepForWidgets()
+		f.start()
+
+		rig.ServeWidgets(f.t, f.Rig, false)
+		rig.Settle(time.Minute)
+		f.wantSecrets("web")
+		rig.WantEqual(f.t, errors.Is(*f.failure.Load(), hark.ErrKindMissing), true)
+	})
+}

@@ -57,7 +57,8 @@ func (c *Cache) prune(ctx context.Context, q Query, kept sets.Set[string]) error
 	if failure := c.refusals.Unanswered(); failure != nil {
 		c.Logger().Warn("Prune deletes nothing, because a read of this reconcile has failed",
 			"kind", q.kind.kind.String(), "reason", failure,
-			"hint", "return the errors of reads; if a kind may stay forbidden, make its Watch Optional")
+			"hint", "return the errors of reads; if a kind may stay forbidden, make its Watch Optional; "+
+				"if an optional kind is gone for good, restart the program")
 		return fmt.Errorf("nothing is deleted, because an earlier read has failed: %w", failure)
 	}
 	return c.deleteChildren(ctx, &q, owner, unwanted)
