@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -390,5 +391,104 @@ func TestPrune_deletesNothingWhileAKindWithObjectsIsNotServed(t *testing.T) {
 		rig.Settle(time.Minute)
 		f.wantSecrets("web")
 		rig.WantEqual(f.t, errors.Is(*f.failure.Load(), hark.ErrKindMissing), true)
+	})
+}
+
+// keepStartedJobs gives the parent the Job "a". Once the parent has the key "prune", the
+// controller lists its Jobs, works for some time, and prunes those that had not started.
+func (f *family) keepStartedJobs(work time.Duration) *batchv1.Job {
+	job := &batchv1.Job{ObjectMeta: rig.ChildOf(f.parent, "a").ObjectMeta}
+	rig.Must(f.t, f.Create(f.t.Context(), job))
+
+	f.options.Watches = []hark.Watch{hark.Owns[batchv1.Job]()}
+	f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+		jobs, err := hark.List[batchv1.Job](ctx, c, hark.ControlledBy(parent))
+		if err != nil || parent.Data["prune"] == "" {
+			return err
+		}
+		var keep []string
+		for _, job := range jobs {
+			if job.Status.Active > 0 || job.Annotations["keep"] != "" {
+				keep = append(keep, job.Name)
+			}
+		}
+		time.Sleep(work)
+		return hark.Prune[batchv1.Job](ctx, c, hark.ControlledBy(parent), keep...)
+	})
+	return job
+}
+
+func TestPrune_leavesAChildThatItHasReadAndThatHasChangedBehindALateWatch(t *testing.T) {
+	for name, change := range map[string]func(*family, *batchv1.Job) error{
+		"an annotation": func(f *family, job *batchv1.Job) error {
+			return f.Change(f.t.Context(), job, func() { job.Annotations = map[string]string{"keep": "yes"} })
+		},
+		"the status": func(f *family, job *batchv1.Job) error {
+			return f.ChangeStatus(f.t.Context(), job, func() { job.Status.Active = 1 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testFamily(t, func(f *family) {
+				job := f.keepStartedJobs(0)
+				f.start()
+				f.Inject(harktest.Fault{Resource: "jobs", EventDelay: 10 * time.Second})
+				rig.Must(f.t, change(f, job))
+				f.change(f.parent, func() { f.parent.Data["prune"] = "yes" })
+				f.wantConflict()
+
+				rig.Settle(time.Minute)
+				rig.Must(f.t, *f.failure.Load())
+				rig.Must(f.t, f.Get(f.t.Context(), job))
+			})
+		})
+	}
+}
+
+func TestPrune_deletesAChildThatChangesDuringEachSlowReconcile(t *testing.T) {
+	testFamily(t, func(f *family) {
+		job := f.keepStartedJobs(1500 * time.Millisecond)
+		f.start()
+		f.change(f.parent, func() { f.parent.Data["prune"] = "yes" })
+		for range 5 {
+			if apierrors.IsNotFound(f.ChangeStatus(f.t.Context(), job, func() { job.Status.Failed++ })) {
+				return
+			}
+			rig.Settle(time.Second)
+		}
+		f.t.Errorf("the Job stays: %v", *f.failure.Load())
+	})
+}
+
+func TestPrune_logsOnlyItsOwnDeletions(t *testing.T) {
+	testFamily(t, func(f *family) {
+		labels := map[string]string{"team": "web"}
+		for _, name := range []string{"pruned", "refused", "gone", "unowned"} {
+			secret := rig.ChildOf(f.parent, name)
+			secret.Labels = labels
+			if name == "unowned" {
+				secret.OwnerReferences = nil
+			}
+			rig.Must(f.t, f.Create(f.t.Context(), secret))
+		}
+		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			if parent.Data["prune"] != "" {
+				_ = hark.Prune[corev1.Secret](ctx, c, hark.MatchingLabels(labels))
+			}
+			return nil
+		})
+		var log rig.Starts
+		f.startWith(hark.ManagerOptions{Logger: log.Logger()})
+
+		f.Inject(harktest.Fault{Verb: "delete", Name: "refused", Code: http.StatusForbidden})
+		f.Inject(harktest.Fault{Resource: "secrets", EventDelay: time.Minute})
+		rig.Must(f.t, f.Delete(f.t.Context(), rig.ChildOf(f.parent, "gone")))
+		f.change(f.parent, func() { f.parent.Data["prune"] = "yes" })
+		rig.Settle(2 * time.Minute)
+
+		f.wantSecrets("refused", "unowned")
+		if lines := log.Logged("child="); len(lines) != 1 || !strings.Contains(lines[0], "child=default/pruned") {
+			f.t.Errorf("the log has %q; want one line, about default/pruned", lines)
+		}
+		rig.WantEqual(f.t, len(log.Logged("unowned")), 0)
 	})
 }

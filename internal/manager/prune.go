@@ -76,7 +76,9 @@ func (c *Cache) deleteChildren(ctx context.Context, q *Query, owner apply.Owner,
 		Owner:     owner,
 		OwnerType: c.primary().goType,
 		IsNew:     func(child *wire.Object) bool { return c.seen.hasMissed(q.kind, child) },
+		IsRead:    func(child *wire.Object) bool { return c.seen.hasRead(q.kind, child) },
 		Selects:   q.selects,
+		Logger:    c.Logger(),
 	})
 
 	// Each is marked by itself, because the key waits only if all are due to an outage.

@@ -156,6 +156,16 @@ func (s *seenChildren) of(watched *watchedKind, config *apply.Config, cached *wi
 	return seen
 }
 
+// hasRead reports whether the reconcile has got a child from a read or from Apply.
+func (s *seenChildren) hasRead(watched *watchedKind, child *wire.Object) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(watched.forms, func(form *watchedKind) bool {
+		seen, _ := s.find(seenKey{form, child.Key()})
+		return seen.object != nil
+	})
+}
+
 // hasMissed reports whether the reconcile has looked for a cached child, by its name or by a
 // list that would return it now, and has not found it.
 func (s *seenChildren) hasMissed(watched *watchedKind, child *wire.Object) bool {
