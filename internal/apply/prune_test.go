@@ -13,11 +13,13 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
+	applyrbac "k8s.io/client-go/applyconfigurations/rbac/v1"
 	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/gocampus/hark"
@@ -491,4 +493,21 @@ func TestPrune_logsOnlyItsOwnDeletions(t *testing.T) {
 		}
 		rig.WantEqual(f.t, len(log.Logged("unowned")), 0)
 	})
+}
+
+func TestPrune_keepsAClusterScopedChildByAnyFormOfItsName(t *testing.T) {
+	for _, keep := range []string{"reader", "/reader", "default/reader"} {
+		testFamily(t, func(f *family) {
+			f.options.Watches = []hark.Watch{hark.Owns[rbacv1.ClusterRole]().Detached()}
+			f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+				_, err := hark.Apply[rbacv1.ClusterRole](ctx, c, applyrbac.ClusterRole("reader"))
+				return errors.Join(err, hark.Prune[rbacv1.ClusterRole](ctx, c, hark.ControlledBy(parent), keep))
+			})
+			f.start()
+			rig.Must(f.t, *f.failure.Load())
+			if n := rig.CountRequests(f.Rig, func(r harktest.Request) bool { return r.Verb == "delete" }); n > 0 {
+				f.t.Errorf("the role that is kept as %q was deleted %d times", keep, n)
+			}
+		})
+	}
 }

@@ -16,7 +16,7 @@ type Refusals struct {
 	mu     sync.Mutex
 	newest *watch.NotYetError // the one whose cause began last
 
-	failure error // the last argument of NoteFailure
+	failure error // the last error that Note or NoteFailure has recorded
 }
 
 type refusalsKey struct{}
@@ -35,20 +35,45 @@ func RefusalsOf(ctx context.Context) *Refusals {
 // Note records the error of a read if it is a "not yet". It does nothing if r is
 // nil. An optional kind may stay forbidden for ever, so that is ignored too.
 func (r *Refusals) Note(err error, isOptional bool) {
-	notYet, isRefused := errors.AsType[*watch.NotYetError](err)
-	if r == nil || !isRefused {
-		return
+	if refusal := refusalToNote(err, isOptional); refusal != nil {
+		r.NoteOwn(refusal, isOptional)
+		r.NoteFailure(refusal)
 	}
-	failure, _ := errors.AsType[*watcherr.Error](notYet.Failure)
-	if isOptional && failure != nil && failure.Type == watcherr.Forbidden {
+}
+
+// NoteOwn is like Note, for a read whose result the user's code does not get. That code
+// cannot draw a wrong conclusion from it, so Unanswered ignores the error.
+func (r *Refusals) NoteOwn(err error, isOptional bool) {
+	refusal := refusalToNote(err, isOptional)
+	if r == nil || refusal == nil {
 		return
 	}
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.newest == nil || notYet.Since.After(r.newest.Since) {
-		r.newest = notYet
+	if r.newest == nil || refusal.Since.After(r.newest.Since) {
+		r.newest = refusal
 	}
+}
+
+// refusalToNote returns the "not yet" in err, or nil if Note ignores err.
+func refusalToNote(err error, isOptional bool) *watch.NotYetError {
+	if isOptional && IsForbidden(err) {
+		return nil
+	}
+	refusal, _ := errors.AsType[*watch.NotYetError](err)
+	return refusal
+}
+
+// IsForbidden reports whether a cache has refused a read because the server forbids its list or
+// its watch.
+func IsForbidden(err error) bool {
+	refusal, isRefused := errors.AsType[*watch.NotYetError](err)
+	if !isRefused {
+		return false
+	}
+	failure, _ := errors.AsType[*watcherr.Error](refusal.Failure)
+	return failure != nil && failure.Type == watcherr.Forbidden
 }
 
 // Newest returns the refusal whose cause began last, or nil.
@@ -74,8 +99,5 @@ func (r *Refusals) NoteFailure(err error) {
 func (r *Refusals) Unanswered() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.newest != nil {
-		return r.newest
-	}
 	return r.failure
 }

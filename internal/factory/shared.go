@@ -73,6 +73,7 @@ func newShared(f *Factory, id identity) *Shared {
 			OnStatus: func(reflector.Status) { wakeLog() },
 			OnStale:  wakeLog,
 		},
+		HasOneNamespace: id.options.Namespace != "",
 	})
 	return s
 }

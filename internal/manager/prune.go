@@ -9,7 +9,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/internal/apply"
 	"github.com/gocampus/hark/internal/controller"
@@ -22,13 +21,13 @@ func (c *Cache) Prune[T any](ctx context.Context, narrow func(Query) Query, keep
 	if err != nil {
 		return err
 	}
-	if err := c.prune(ctx, narrow(Query{cache: c, kind: watched}), sets.New(keep...)); err != nil {
+	if err := c.prune(ctx, narrow(Query{cache: c, kind: watched}), parseKeptNames(watched, keep)); err != nil {
 		return fmt.Errorf("hark: prune %s: %w", watched.kind, err)
 	}
 	return nil
 }
 
-func (c *Cache) prune(ctx context.Context, q Query, kept sets.Set[string]) error {
+func (c *Cache) prune(ctx context.Context, q Query, kept keptNames) error {
 	owner, err := c.ownerFor(q.kind)
 	if err != nil {
 		return err
@@ -41,18 +40,23 @@ func (c *Cache) prune(ctx context.Context, q Query, kept sets.Set[string]) error
 		return nil
 	}
 
-	// The user's code does not get this list, so it does not count as seen.
 	q.RequireOwner(&metav1.ObjectMeta{Namespace: c.object.Key().Namespace, UID: types.UID(c.object.UID())})
-	children, err := c.listEncoded(ctx, &q, nil)
-	unwanted := slices.DeleteFunc(slices.Clone(children), func(child *wire.Object) bool {
-		isKept := kept.HasAny(child.Key().Name, child.Key().String())
-		return isKept || child.Deleting() || !owner.Controls(child)
+	found, listErr := c.listForPruning(ctx, &q)
+	children := slices.DeleteFunc(found, func(child *wire.Object) bool {
+		return child.Deleting() || !owner.Controls(child)
 	})
-	if err != nil || len(unwanted) == 0 {
-		return err
+
+	unwanted, ambiguity := kept.unwanted(children)
+	return errors.Join(c.deleteChildren(ctx, &q, owner, unwanted), ambiguity, listErr)
+}
+
+// deleteChildren deletes some of the objects that q has found.
+func (c *Cache) deleteChildren(ctx context.Context, q *Query, owner apply.Owner, unwanted []*wire.Object) error {
+	if len(unwanted) == 0 {
+		return nil
 	}
 
-	// A name may be missing from kept only because the reconcile has ignored that error.
+	// A name may be missing from the kept ones only because the reconcile has ignored that error.
 	// It may ignore this one too, so the reason is logged.
 	if failure := c.refusals.Unanswered(); failure != nil {
 		c.Logger().Warn("Prune deletes nothing, because a read of this reconcile has failed",
@@ -61,11 +65,7 @@ func (c *Cache) prune(ctx context.Context, q Query, kept sets.Set[string]) error
 				"if an optional kind is gone for good, restart the program")
 		return fmt.Errorf("nothing is deleted, because an earlier read has failed: %w", failure)
 	}
-	return c.deleteChildren(ctx, &q, owner, unwanted)
-}
 
-// deleteChildren deletes some of the objects that q has found.
-func (c *Cache) deleteChildren(ctx context.Context, q *Query, owner apply.Owner, unwanted []*wire.Object) error {
 	client, err := c.writer()
 	if err != nil {
 		return err

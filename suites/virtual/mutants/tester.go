@@ -127,7 +127,8 @@ func suitesIn(dir string) []suite {
 
 // concernsChildren reports whether the bug is in the code of Apply or Prune.
 func (b bug) concernsChildren() bool {
-	return b.area() == "apply" || b.area() == "manager" && slices.Contains([]string{"write.go", "prune.go", "seen.go"}, path.Base(b.file))
+	files := []string{"write.go", "prune.go", "prune_keep.go", "seen.go"}
+	return b.area() == "apply" || b.area() == "manager" && slices.Contains(files, path.Base(b.file))
 }
 
 // appendMissing appends each element of more to suites, unless it is there
