@@ -173,3 +173,64 @@ func TestDetached_panicsUnlessItIsInEveryOwnsOfItsType(t *testing.T) {
 		})
 	}
 }
+
+func TestDetached_warnsOnceOfAChildOutsideOfItsWatch(t *testing.T) {
+	for selector, warnings := range map[string]int{"child": 0, "other": 1} {
+		testFamily(t, func(f *family) {
+			applyAs[corev1.Secret](f, hark.Owns[corev1.Secret]().WithLabelSelector(selector).Detached(), secretOf)
+			var log rig.Starts
+			f.startWith(hark.ManagerOptions{Logger: log.Logger()})
+			f.change(f.parent, func() { f.parent.Data["x"] = "3" })
+
+			rig.Must(f.t, *f.failure.Load())
+			rig.WantEqual(f.t, string(f.child().Data["x"]), "3")
+			rig.WantEqual(f.t, len(log.Logged("outside of its Watch")), warnings)
+		})
+	}
+}
+
+func TestDetached_tellsARenamedOwnerHowToGetItsChild(t *testing.T) {
+	testFamily(t, func(f *family) {
+		applyAs[corev1.Secret](f, hark.Owns[corev1.Secret]().Detached().Adopt("child"),
+			func(*corev1.ConfigMap) runtime.ApplyConfiguration { return secretOf(rig.ConfigMap("a")) })
+		f.start()
+		rig.Must(f.t, f.Delete(f.t.Context(), f.parent))
+		rig.Settle(time.Second)
+
+		rig.Must(f.t, f.Create(f.t.Context(), rig.ConfigMap("renamed")))
+		rig.Settle(time.Second)
+		rig.WantError(f.t, *f.failure.Load(), "remove that label")
+		rig.WantError(f.t, *f.failure.Load(), "Adopt()")
+
+		child := f.child()
+		f.change(child, func() { delete(child.Labels, apply.OwnerLabel) })
+		rig.Must(f.t, *f.failure.Load())
+		rig.WantEqual(f.t, strings.HasPrefix(f.child().Labels[apply.OwnerLabel], "ConfigMap-default-renamed."), true)
+	})
+}
+
+func TestDetached_leavesAChildThatHasGotAController(t *testing.T) {
+	testFamily(t, func(f *family) {
+		f.options.Watches[0] = f.options.Watches[0].Detached()
+		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			if len(parent.Data) == 0 {
+				return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent))
+			}
+			return rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, secretOf(parent)))
+		})
+		f.start()
+
+		successor := &corev1.Pod{Namespace: "default", Name: "successor", Spec: rig.PodSpec}
+		rig.Must(f.t, f.Create(f.t.Context(), successor))
+		child := f.child()
+		f.change(child, func() {
+			child.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(successor, corev1.SchemeGroupVersion.WithKind("Pod"))}
+			child.Data["x"] = []byte("the successor's")
+		})
+		f.wantRefusal(child)
+
+		f.change(f.parent, func() { f.parent.Data = nil })
+		rig.Must(f.t, *f.failure.Load())
+		f.wantSecrets("a")
+	})
+}

@@ -108,7 +108,8 @@ func (w *write) checkOwner() error {
 		return fmt.Errorf("%w: it belongs to the %s %s with the UID %s (%s)",
 			ErrNotOwned, controller.Kind, controller.Name, controller.UID, SharedAdvice)
 	case label != "" && label != w.owner.labelValue():
-		return fmt.Errorf("%w: it belongs to the owner in its label %s=%s (%s)",
+		return fmt.Errorf("%w: it belongs to the owner in its label %s=%s: if that owner is gone or was renamed, "+
+			"remove that label from the object, and add Adopt() to its Watch (%s)",
 			ErrNotOwned, OwnerLabel, label, SharedAdvice)
 	case !w.owner.Adopts:
 		return fmt.Errorf("%w: to keep it as a child, add Adopt() to its Watch, and otherwise delete it (%s)",

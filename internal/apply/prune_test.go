@@ -511,3 +511,49 @@ func TestPrune_keepsAClusterScopedChildByAnyFormOfItsName(t *testing.T) {
 		})
 	}
 }
+
+func TestPrune_obeysTheWatchesOfAUnitTest(t *testing.T) {
+	parent := rig.ConfigMap("a")
+	cache := must.Get(hark.NewCache([]runtime.Object{parent, rig.Secret("shared", "fixture", "")}))
+	detached := hark.Owns[corev1.Secret]().Detached()
+	selected := map[string]string{"child": "yes"}
+
+	must.Get(cache.Reconcile(t.Context(), parent,
+		func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ConfigMap) (hark.Result, error) {
+			must.Get(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("selected", "a").WithLabels(selected)))
+			must.Get(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("unlabeled", "a")))
+			must.Get(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("elsewhere", "b").WithLabels(selected)))
+			return hark.Result{}, nil
+		}, detached))
+
+	_, err := cache.Reconcile(t.Context(), parent,
+		func(ctx context.Context, c *hark.Cache, _ hark.Key, parent *corev1.ConfigMap) (hark.Result, error) {
+			// A test need not pass the Watch by which its controller reads other Secrets.
+			_, err := hark.Get[corev1.Secret](ctx, c, hark.Key{Namespace: "shared", Name: "fixture"})
+			return hark.Result{}, errors.Join(err, hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent)))
+		}, detached.InNamespaces("a").WithLabelSelector("child"))
+	rig.Must(t, err)
+
+	var names []string
+	for _, secret := range rig.List[corev1.Secret](t, cache) {
+		names = append(names, secret.Name)
+	}
+	rig.WantEqual(t, names, []string{"unlabeled", "elsewhere", "fixture"})
+}
+
+func TestPrune_fetchesNoChildOfAKindOnDemand(t *testing.T) {
+	testFamily(t, func(f *family) {
+		for _, name := range []string{"kept", "unwanted"} {
+			rig.Must(f.t, f.Create(f.t.Context(), rig.ChildOf(f.parent, name)))
+		}
+		f.options.Watches[0] = f.options.Watches[0].OnDemand()
+		f.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), "kept")
+		})
+		f.start()
+
+		isFetch := func(r harktest.Request) bool { return r.Resource == "secrets" && rig.IsSmallList(r) }
+		rig.WantEqual(f.t, rig.CountRequests(f.Rig, isFetch), 0)
+		f.wantSecrets("kept")
+	})
+}

@@ -92,6 +92,19 @@ func (k *watchedKind) detachedOwnerLabel(object *wire.Object) string {
 	return apply.DetachedOwner(k.kind.GVK.GroupKind(), object)
 }
 
+// warnIfUnwatched logs, once for a kind, that a detached child will never be deleted. That is no
+// error, because a program may keep a child out of its cache on purpose.
+func (c *Cache) warnIfUnwatched(watched *watchedKind, child *wire.Object) {
+	if !watched.isDetached() || watched.selects(child) {
+		return
+	}
+	if isRepeated := watched.hasWarnedOfUnwatched.Swap(true); !isRepeated {
+		c.Logger().Warn("a detached child is outside of its Watch, so Prune cannot delete it",
+			"kind", watched.kind.String(), "child", child.Key().String(),
+			"hint", "give the child the labels that the Watch selects")
+	}
+}
+
 // indexOwnersByLabel adds an index to the primary kind, if a kind is detached. The label
 // of a child is a hash, so it does not tell the owner's key.
 func (c *Cache) indexOwnersByLabel() {

@@ -43,7 +43,9 @@ func (c *Cache) prune(ctx context.Context, q Query, kept keptNames) error {
 	q.RequireOwner(&metav1.ObjectMeta{Namespace: c.object.Key().Namespace, UID: types.UID(c.object.UID())})
 	found, listErr := c.listForPruning(ctx, &q)
 	children := slices.DeleteFunc(found, func(child *wire.Object) bool {
-		return child.Deleting() || !owner.Controls(child)
+		// The lists of a static Cache also find what a controller would not have cached.
+		isUnwatched := c.static != nil && !q.kind.selects(child)
+		return isUnwatched || child.Deleting() || !owner.Controls(child)
 	})
 
 	unwanted, ambiguity := kept.unwanted(children)

@@ -120,7 +120,8 @@ type staticObjects struct {
 type staticReader struct {
 	*staticObjects
 
-	// watches are those of the reconcile. Only their options Adopt and Detached matter.
+	// watches are those of the reconcile. They matter only to Apply and Prune, because a test
+	// need not pass the Watches that only add objects to read.
 	watches []Watch
 
 	// known is nil outside of a reconcile. It keeps the served kinds, by which
@@ -237,11 +238,15 @@ func (r *staticReader) newKind(c *Cache, t reflect.Type, kind kube.Kind, objects
 	watches := slices.DeleteFunc(slices.Clone(r.watches), func(w Watch) bool {
 		return w.GoType != t || !w.GVK.Empty() && w.GVK != kind.GVK
 	})
+	if !slices.ContainsFunc(watches, func(w Watch) bool { return w.Owns }) {
+		watches = append(watches, Watch{Owns: true})
+	}
+
 	watched := &watchedKind{
 		goType:  t,
 		kind:    kind,
 		objects: objects,
-		watches: append(watches, Watch{Owns: true}),
+		watches: watches,
 		lastWrites: &apply.LastWrites{
 			Manager:  staticFieldManager,
 			GoType:   t,
@@ -254,6 +259,19 @@ func (r *staticReader) newKind(c *Cache, t reflect.Type, kind kube.Kind, objects
 		}
 	}
 	return watched
+}
+
+// selectsStatically reports whether the informer of a Watch would have an object. A static Cache
+// has no Manager, so a Watch that names no namespaces has all.
+func (w *Watch) selectsStatically(kind kube.Kind, object *wire.Object) bool {
+	namespace, watched := object.Key().Namespace, factory.NamesOf(w.Namespaces...).List()
+	if namespace != "" && len(watched) > 0 && !slices.Contains(watched, namespace) {
+		return false
+	}
+
+	options := listwatch.Options{LabelSelector: w.LabelSelector, FieldSelector: w.FieldSelector}
+	isSelected, _ := listwatch.NewSelection(kind, options).Selects(object)
+	return isSelected
 }
 
 // staticKind is an objectReader without informers.

@@ -124,6 +124,7 @@ func TestDetached_onARealServer(t *testing.T) {
 				hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(other.owner)),
 				rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, hark.Fields(h.manifest("").Object))))
 		})
+		rig.WantError(t, err, "remove that label")
 		rig.WantError(t, err, "write it with a client")
 		o.wantSettled("")
 	})
