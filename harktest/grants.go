@@ -1,11 +1,13 @@
 package harktest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/harktest/internal/rbac"
 	"github.com/gocampus/hark/internal/apiserver/service"
@@ -56,14 +58,14 @@ func (c *permissionCheck) replayGrants(run *trial, policy *rbac.Policy) (needed 
 	return needed
 }
 
-// neededToGrant returns bind or escalate if a write of the controller needs it, and
-// records whether a binding has found its role.
+// neededToGrant returns bind or escalate if a write of the controller grants more than it
+// holds, and records what that is. It also records whether a binding has found its role.
 func (c *permissionCheck) neededToGrant(run *trial, policy *rbac.Policy, write recordedWrite) []rbac.Permission {
 	var old runtime.Object
 	if write.Old != nil {
 		old = write.Old.Object()
 	}
-	p, isNeeded := policy.NeededToGrant(c.user, old, write.New.Object())
+	lacking, p := policy.NeededToGrant(c.user, old, write.New.Object())
 
 	if p.Verb == "bind" {
 		binding := grantedBinding{name: write.New.Meta().GetName(), bind: p}
@@ -81,9 +83,13 @@ func (c *permissionCheck) neededToGrant(run *trial, policy *rbac.Policy, write r
 		p.Name = ""
 	}
 
-	if !isNeeded {
+	if len(lacking) == 0 {
 		return nil
 	}
+	if c.notHeld[p] == nil {
+		c.notHeld[p] = sets.New[rbac.Permission]()
+	}
+	c.notHeld[p].Insert(lacking...)
 	return []rbac.Permission{p}
 }
 
@@ -98,4 +104,70 @@ func (c *permissionCheck) forbidEarlyBindings() (roles []string) {
 	}
 	slices.Sort(roles)
 	return slices.Compact(roles)
+}
+
+// An advice says how a controller can get some missing permissions. Each list of texts is
+// sorted, and has no duplicates.
+type advice struct {
+	// rules are to be added to its roles.
+	rules []rbac.Permission
+	// escalations describes what it grants, but had better not hold.
+	escalations []string
+	// overrides describes what bind and escalate would allow.
+	overrides []string
+}
+
+// adviceFor puts what the controller grants and does not hold in the place of bind and escalate.
+// People paste what a test prints, and those two verbs can make the controller cluster-admin.
+func (c *permissionCheck) adviceFor(missing []rbac.Permission) (a advice) {
+	for _, p := range missing {
+		if !isOverride(p) {
+			a.rules = append(a.rules, p)
+			continue
+		}
+		a.overrides = append(a.overrides, describeOverride(p))
+
+		// For a binding to cluster-admin, the granted rules are no better.
+		granted := c.notHeld[p].UnsortedList()
+		if !slices.ContainsFunc(granted, rbac.Permission.IsEscalation) {
+			a.rules = append(a.rules, granted...)
+			continue
+		}
+		for _, g := range granted {
+			if g.IsEscalation() {
+				a.escalations = append(a.escalations, g.Action())
+			}
+		}
+	}
+
+	a.escalations = sets.List(sets.New(a.escalations...))
+	a.overrides = sets.List(sets.New(a.overrides...))
+	return a
+}
+
+// isOverride reports whether a missing permission stands for a role or a binding that grants
+// more than the controller holds.
+func isOverride(p rbac.Permission) bool {
+	return p.Group == rbacv1.GroupName && (p.Verb == "bind" || p.Verb == "escalate")
+}
+
+func describeOverride(p rbac.Permission) string {
+	switch {
+	case p.Verb == "bind":
+		return fmt.Sprintf("bind on %s named %q lets it give that role to anybody, including itself", p.Resource, p.Name)
+	case p.Namespace == "":
+		return "escalate on clusterroles lets it write any rule into a role, and so make itself cluster-admin"
+	}
+	return "escalate on roles lets it write any rule into a role, and so give itself all permissions in the namespace"
+}
+
+// describeRequest returns what the controller may not do for lack of a permission.
+func describeRequest(p rbac.Permission) string {
+	switch {
+	case !isOverride(p):
+		return p.Action()
+	case p.Verb == "bind":
+		return "bind " + p.Resource + " without holding their permissions"
+	}
+	return "write " + p.Resource + " without holding their permissions"
 }

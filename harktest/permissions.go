@@ -13,6 +13,7 @@ import (
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/gocampus/hark/harktest/internal/rbac"
 	"github.com/gocampus/hark/internal/apiserver/object"
@@ -36,6 +37,10 @@ type permissionCheck struct {
 	// forbiddenIfEnforced holds what the user lacks for its owner references, unless
 	// Scenario.EnforceOwnerReferences puts that into forbidden.
 	forbiddenIfEnforced map[rbac.Permission]bool
+
+	// notHeld maps bind or escalate to the permissions that the user has granted without
+	// holding them, in the writes that would have needed it.
+	notHeld map[rbac.Permission]sets.Set[rbac.Permission]
 
 	early earlyBindings
 	// earlyRoles are the roles that the controller binds before they exist. They are
@@ -123,6 +128,7 @@ func (c *checker) chooseUser(run *trial) {
 		user:                c.scenario.User,
 		forbidden:           map[rbac.Permission]string{},
 		forbiddenIfEnforced: map[rbac.Permission]bool{},
+		notHeld:             map[rbac.Permission]sets.Set[rbac.Permission]{},
 		early:               earlyBindings{missingRole: map[grantedBinding]string{}, hasFoundRole: map[grantedBinding]bool{}},
 	}
 	if c.permissions.user == "" {
@@ -280,7 +286,7 @@ func (c *permissionCheck) describe(permissions []rbac.Permission) string {
 
 	var requests []string
 	for _, name := range names {
-		line := byName[name][0].Action()
+		line := describeRequest(byName[name][0])
 		if plan := c.firstPlan(byName[name]); plan != "" {
 			line += ", only after a fault, as in " + plan
 		}
@@ -292,10 +298,14 @@ func (c *permissionCheck) describe(permissions []rbac.Permission) string {
 		earlyRoles = c.earlyRoles
 	}
 
+	advice := c.adviceFor(permissions)
 	return "forbidden requests" +
 		section("The loaded RBAC does not allow "+c.user+" to:", requests...) +
 		section("These roles are bound to it, but not loaded:", c.missingRoles...) +
 		section("It binds these roles before they exist. Create them first, or load them in Setup:", earlyRoles...) +
-		section("Add these rules:", rbac.FormatRules(permissions)...) +
+		section("Add these rules:", rbac.FormatRules(advice.rules)...) +
+		section("It grants these permissions, which can make their holder cluster-admin. An aggregationRule grants all. "+
+			"Grant less, or install these roles and bindings with your manifests:", advice.escalations...) +
+		section("The broad alternative to holding what it grants allows much more:", advice.overrides...) +
 		section("If the controller works without them, add to the Scenario:", fmt.Sprintf("Accept: %#v", names))
 }

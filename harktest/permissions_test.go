@@ -155,7 +155,7 @@ func TestCheck_reportsForbiddenRequests(t *testing.T) {
 		"a binding that grants more": {
 			withRBAC(granting(edit), operatorRBAC(readRule, grantRule)),
 			[]string{"forbidden bind clusterroles.rbac.authorization.k8s.io"},
-			`resources: [clusterroles], verbs: [bind], resourceNames: ["edit"]}`,
+			`bind on clusterroles named "edit" lets it give that role to anybody`,
 		},
 		"a binding before its role": {
 			withRBAC(granting(binding, role), operatorRBAC(readRule, grantRule)),
@@ -193,6 +193,64 @@ func TestCheck_reportsForbiddenRequests(t *testing.T) {
 			}
 			if !strings.Contains(text, c.text) {
 				t.Errorf("want %q in:\n%s", c.text, text)
+			}
+		})
+	}
+}
+
+func TestCheck_advisesTheRulesThatARoleGrants(t *testing.T) {
+	const grantRule = `{apiGroups: [rbac.authorization.k8s.io], resources: [roles, rolebindings], verbs: [create]}`
+	roleWith := func(verb, group string, resources ...string) harktest.Object {
+		rule := rbacv1.PolicyRule{Verbs: []string{verb}, APIGroups: []string{group}, Resources: resources}
+		return &rbacv1.Role{Name: "team", Rules: []rbacv1.PolicyRule{rule}}
+	}
+	bindingTo := func(name string) harktest.Object {
+		return &rbacv1.RoleBinding{Name: "team", RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: name}}
+	}
+
+	for name, c := range map[string]struct {
+		written harktest.Object
+		advised []string
+		text    string
+	}{
+		"a role": {
+			roleWith("list", "", "secrets", "pods"),
+			[]string{`{apiGroups: [""], resources: [pods], verbs: [list]}`}, "escalate on roles lets it",
+		},
+		"all verbs": {
+			roleWith("*", "apps", "*"), []string{`{apiGroups: ["apps"], resources: ["*"], verbs: ["*"]}`}, "",
+		},
+		"a binding": {
+			bindingTo("system:auth-delegator"),
+			[]string{
+				`{apiGroups: ["authentication.k8s.io"], resources: [tokenreviews], verbs: [create]}`,
+				`{apiGroups: ["authorization.k8s.io"], resources: [subjectaccessreviews], verbs: [create]}`,
+			},
+			`bind on clusterroles named "system:auth-delegator" lets it`,
+		},
+		"a role that grants escalate": {roleWith("escalate", rbacv1.GroupName, "roles"), nil, "Grant less"},
+		"a binding to cluster-admin":  {bindingTo("cluster-admin"), nil, "Grant less"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := withRBAC(granting(c.written), operatorRBAC(readRule, grantRule))
+			s.Accept = []string{"forbidden *"}
+			alarms := harktest.Check(t, s).Alarms
+			if len(alarms) != 1 || !strings.Contains(alarms[0].Text, c.text) {
+				t.Fatalf("want one alarm, with %q", c.text) // the log has the alarms
+			}
+
+			var advised []string
+			for line := range strings.Lines(alarms[0].Text) {
+				if rule, isRule := strings.CutPrefix(strings.TrimSpace(line), "- "); isRule {
+					advised = append(advised, rule)
+				}
+			}
+			if !slices.Equal(advised, c.advised) {
+				t.Fatalf("the advice is %q; want %q", advised, c.advised)
+			}
+
+			if len(advised) > 0 {
+				harktest.Check(t, withRBAC(granting(c.written), operatorRBAC(append(advised, readRule, grantRule)...)))
 			}
 		})
 	}

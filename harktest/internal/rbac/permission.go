@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -23,6 +24,9 @@ type Permission struct {
 	Namespace string
 	// Name is empty unless the request is limited to one object.
 	Name string
+	// URL is a path such as /metrics. It takes the place of Group, Resource and Name, and
+	// occurs only in what a role grants.
+	URL string
 }
 
 // NeededFor returns the permissions that a request needs. code is the status of its
@@ -72,6 +76,10 @@ func NeededFor(request *http.Request, code int) []Permission {
 }
 
 func (p Permission) rule() rbacv1.PolicyRule {
+	if p.URL != "" {
+		return rbacv1.PolicyRule{Verbs: []string{p.Verb}, NonResourceURLs: []string{p.URL}}
+	}
+
 	rule := rbacv1.PolicyRule{
 		Verbs:     []string{p.Verb},
 		APIGroups: []string{p.Group},
@@ -85,6 +93,10 @@ func (p Permission) rule() rbacv1.PolicyRule {
 
 // Action returns the verb and the resource, as in "patch deployments.apps/scale".
 func (p Permission) Action() string {
+	if p.URL != "" {
+		return p.Verb + " " + p.URL
+	}
+
 	resource, subresource, _ := strings.Cut(p.Resource, "/")
 	qualified := schema.GroupResource{Group: p.Group, Resource: resource}.String()
 	return p.Verb + " " + strings.TrimSuffix(qualified+"/"+subresource, "/")
@@ -93,13 +105,13 @@ func (p Permission) Action() string {
 // FormatRules returns the rules that grant some permissions, in YAML, below headings
 // that say which role they belong in.
 func FormatRules(permissions []Permission) []string {
-	// The names of objects are left out, because a test has only examples. But bind
-	// without a name would let the controller make anybody an administrator. So would
-	// a rule for all signers, and one for all drivers would let it speak for others.
+	// The names of objects are left out, because a test has only examples. But a rule
+	// for all signers would let the controller make anybody an administrator, and one
+	// for all drivers would let it speak for others.
 	verbs := map[Permission][]string{}
 	for _, p := range permissions {
-		verb := p.Verb
-		keepsName := verb == "bind" || p.Resource == "signers" || p.Resource == "resourceclaims/driver"
+		verb := quoteWildcard(p.Verb)
+		keepsName := p.Resource == "signers" || p.Resource == "resourceclaims/driver"
 		if !keepsName {
 			p.Name = ""
 		}
@@ -110,8 +122,11 @@ func FormatRules(permissions []Permission) []string {
 	rules := map[string][]string{} // by namespace
 	for p, list := range verbs {
 		slices.Sort(list)
-		rule := fmt.Sprintf("apiGroups: [%q], resources: [%s], verbs: [%s]",
-			p.Group, p.Resource, strings.Join(slices.Compact(list), ", "))
+		target := fmt.Sprintf("apiGroups: [%q], resources: [%s]", p.Group, quoteWildcard(p.Resource))
+		if p.URL != "" {
+			target = fmt.Sprintf("nonResourceURLs: [%q]", p.URL)
+		}
+		rule := fmt.Sprintf("%s, verbs: [%s]", target, strings.Join(slices.Compact(list), ", "))
 		if p.Name != "" {
 			rule += fmt.Sprintf(", resourceNames: [%q]", p.Name)
 		}
@@ -128,4 +143,12 @@ func FormatRules(permissions []Permission) []string {
 		lines = append(lines, slices.Sorted(slices.Values(rules[namespace]))...)
 	}
 	return lines
+}
+
+// quoteWildcard quotes a name that YAML would take for an alias.
+func quoteWildcard(name string) string {
+	if strings.HasPrefix(name, "*") {
+		return strconv.Quote(name)
+	}
+	return name
 }

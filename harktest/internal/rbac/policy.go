@@ -147,12 +147,12 @@ func (p *Policy) has(r role) bool {
 
 // Allows reports whether the bindings give a user a permission.
 func (p *Policy) Allows(user string, wanted Permission) bool {
-	return p.holds(user, wanted.Namespace, []rbacv1.PolicyRule{wanted.rule()})
+	return len(p.lacking(user, wanted.Namespace, []rbacv1.PolicyRule{wanted.rule()})) == 0
 }
 
-// holds reports whether a user has all the rules in a namespace, or in the whole
-// cluster if the namespace is empty.
-func (p *Policy) holds(user, namespace string, wanted []rbacv1.PolicyRule) bool {
+// lacking returns those parts of some rules that a user does not hold in a namespace, or
+// in the whole cluster if the namespace is empty. Each has one verb and one target.
+func (p *Policy) lacking(user, namespace string, wanted []rbacv1.PolicyRule) []rbacv1.PolicyRule {
 	var held []rbacv1.PolicyRule
 	holdsExtensions := false
 	for _, b := range p.bindings {
@@ -167,7 +167,7 @@ func (p *Policy) holds(user, namespace string, wanted []rbacv1.PolicyRule) bool 
 	if holdsExtensions {
 		lacking = slices.DeleteFunc(lacking, concernsOnlyExtensions)
 	}
-	return len(lacking) == 0
+	return lacking
 }
 
 // rulesOf returns the rules of a role, with those that are aggregated into it.

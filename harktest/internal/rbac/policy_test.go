@@ -141,7 +141,7 @@ func TestPolicy_letsAUserGrantOnlyWhatItHolds(t *testing.T) {
 		"kind: ClusterRoleBinding\nroleRef: {kind: ClusterRole, name: scale}":                      "",
 	} {
 		got := ""
-		if needed, isNeeded := p.NeededToGrant(operator, nil, decode(t, manifest)); isNeeded {
+		if lacking, needed := p.NeededToGrant(operator, nil, decode(t, manifest)); len(lacking) > 0 {
 			got = needed.Verb + " " + needed.Resource
 		}
 		if got != want {
