@@ -4,14 +4,18 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	apiresource "k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	applycore "k8s.io/client-go/applyconfigurations/core/v1"
 	applyrbac "k8s.io/client-go/applyconfigurations/rbac/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/gocampus/hark"
@@ -143,4 +147,89 @@ func TestDetached_onARealServer(t *testing.T) {
 			o.wantSettled("")
 		})
 	}
+}
+
+// grantAll gives a user all permissions in the namespace, by a Role and its binding.
+func (h *household) grantAll(user string) []client.Object {
+	all := []string{"*"}
+	role := &rbacv1.Role{
+		Namespace: h.owner.Namespace, Name: "operator",
+		Rules: []rbacv1.PolicyRule{{Verbs: all, APIGroups: all, Resources: all}},
+	}
+	binding := &rbacv1.RoleBinding{
+		Namespace: role.Namespace, Name: role.Name,
+		RoleRef:  rbacv1.RoleRef{Kind: "Role", Name: role.Name},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: user}},
+	}
+	rig.Must(h.t, errors.Join(h.admin.Create(h.t.Context(), role), h.admin.Create(h.t.Context(), binding)))
+	return []client.Object{role, binding}
+}
+
+// deleteNamespace also does the work of the namespace controller, which is not running.
+func (h *household) deleteNamespace(content ...client.Object) {
+	ctx, namespace := h.t.Context(), &corev1.Namespace{Name: h.owner.Namespace}
+	rig.Must(h.t, h.admin.Delete(ctx, namespace))
+	for _, object := range append(content, h.owner) {
+		rig.Must(h.t, h.admin.Delete(ctx, object))
+	}
+
+	rig.Must(h.t, h.admin.Get(ctx, client.ObjectKeyFromObject(namespace), namespace))
+	namespace.Spec.Finalizers = nil
+	rig.Must(h.t, h.admin.SubResource("finalize").Update(ctx, namespace))
+	rig.WantEqual(h.t, apierrors.IsNotFound(h.admin.Get(ctx, client.ObjectKeyFromObject(namespace), namespace)), true)
+}
+
+func TestPrune_outlivesADeletedNamespace(t *testing.T) {
+	admin := realConfig(t)
+	h, tenant := newHousehold(t, admin, "v1 Secret"), newHousehold(t, admin, "v1 Secret")
+	home, doomed := h.owner.Namespace, tenant.owner.Namespace
+	h.grantAll(home)
+	content := append(tenant.grantAll(home), &corev1.Secret{Namespace: doomed, Name: "pull"})
+
+	h.config = rest.CopyConfig(admin)
+	h.config.Impersonate.UserName = home
+	o, config := h.newOperator()
+	m := hark.NewManager(rig.Connect(t, config), hark.ManagerOptions{Namespaces: informer.NamedNamespaces(home), Logger: o.log.Logger()})
+	controller := hark.New(m, hark.Options[corev1.ServiceAccount]{
+		Watches: []hark.Watch{hark.Owns[corev1.Secret]().InNamespaces(home, doomed).Detached()},
+		Reconcile: func(ctx context.Context, c *hark.Cache, _ hark.Key, _ *corev1.ServiceAccount) (hark.Result, error) {
+			return hark.Result{}, errors.Join(
+				rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("pull", home))),
+				rig.ErrorOf(hark.Apply[corev1.Secret](ctx, c, applycore.Secret("pull", doomed))))
+		},
+		Finalizer: hark.Finalizer[corev1.ServiceAccount]{
+			Name: "example.com/copies",
+			Cleanup: func(ctx context.Context, c *hark.Cache, _ hark.Key, owner *corev1.ServiceAccount) (hark.Result, error) {
+				return hark.Result{}, hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(owner))
+			},
+		},
+	})
+	rig.Start(t, controller)
+	awaitCopies := func(isDone func(n int, err error) bool) {
+		t.Helper()
+		rig.Must(t, eventually(t, func() bool {
+			copies, err := hark.List[corev1.Secret](t.Context(), controller.Cache())
+			return isDone(len(copies), err)
+		}))
+	}
+	awaitCopies(func(n int, _ error) bool { return n == 2 })
+
+	// The server authorizes a watch only at its start, so the process sees the child go.
+	tenant.deleteNamespace(content...)
+	awaitCopies(func(n int, _ error) bool { return n == 1 })
+	rig.Must(t, eventually(t, func() bool {
+		secrets := kubernetes.NewForConfigOrDie(h.config).CoreV1().Secrets(doomed)
+		return apierrors.IsForbidden(rig.ErrorOf(secrets.List(t.Context(), metav1.ListOptions{})))
+	}))
+	for _, stream := range o.network.Streams() {
+		stream.Break()
+	}
+	awaitCopies(func(_ int, err error) bool { return errors.Is(err, hark.ErrNotSynced) })
+
+	rig.Must(t, h.admin.Delete(t.Context(), h.owner))
+	rig.Must(t, eventually(t, func() bool {
+		return apierrors.IsNotFound(h.admin.Get(t.Context(), client.ObjectKeyFromObject(h.owner), h.owner))
+	}))
+	h.wantNames("")
+	rig.WantEqual(t, strings.Contains(o.log.String(), "last known state"), true)
 }
