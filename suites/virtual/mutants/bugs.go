@@ -60,6 +60,15 @@ var bugs = []bug{
 	{"prune-ignores-keep", "internal/manager/prune_keep.go", "k[watch.Key{Name: key.Name}]", never},
 	{"prune-ignores-selector", "internal/manager/prune.go", "	found, listErr := c.listForPruning(ctx, &q)", "if BUG { q.terms.Selectors = nil }\nRIGHT"},
 	{"prune-after-refused-read", "internal/manager/prune.go", "failure != nil", never},
+	{"missing-kind-stops-prune", "internal/manager/refusal.go", "!slices.ContainsFunc(k.informers, hasObjects)", never},
+	{"unserved-kind-reads-as-empty", "internal/manager/refusal.go", "i.Informer.Store().Len() > 0", never},
+	{"prune-overrules-read", "internal/apply/prune.go", "p.IsRead(child)", never},
+	{"plain-name-keeps-silently", "internal/manager/prune_keep.go", "len(keys) == 1", always},
+	{"slash-keeps-nothing", "internal/manager/prune_keep.go", "; hasSlash {", "; hasSlash && (!BUG || namespace != \"\") {"},
+	{"revoked-namespace-holds-all", "internal/manager/prune_list.go", "lister.reader.Read.AcceptsRevoked = true", omit},
+	{"unlisted-namespace-protects-all", "internal/manager/prune_list.go", "found, _ = lister.listEncoded(ctx, q, nil)", omit},
+	{"partial-list-is-enough", "internal/manager/prune_list.go", "found, err := lister.listEncoded(ctx, q, nil)", "if BUG { lister.reader = cached.Unchecked }\nRIGHT"},
+	{"own-list-stops-next-prune", "internal/manager/prune_list.go", "lister.refusals = new(factory.Refusals)", omit},
 	{"adopt-ignores-names", "internal/apply/adopt.go", "len(names) == 0 {", "BUG || RIGHT"},
 	{"copy-is-a-child", "internal/apply/detached.go", "self != LabelValue(kind, child.Key())", never},
 	{"detached-child-wakes-nobody", "internal/manager/watch.go", "w.Detached {", "!BUG && RIGHT"},
@@ -295,6 +304,21 @@ var worseThanPeer = []string{
 	"status-always-written",
 }
 
+// ofPruning has the bugs that the simulation of Prune must catch. The other simulations have
+// no detached children beside an optional kind or a revoked namespace, and need minutes to miss them.
+var ofPruning = []string{
+	"prune-after-refused-read",
+	"missing-kind-stops-prune",
+	"unserved-kind-reads-as-empty",
+	"prune-overrules-read",
+	"plain-name-keeps-silently",
+	"slash-keeps-nothing",
+	"revoked-namespace-holds-all",
+	"unlisted-namespace-protects-all",
+	"partial-list-is-enough",
+	"own-list-stops-next-prune",
+}
+
 // outageCells maps the name of a bug to the cell of TestOutages that must catch it.
 // The cell must be one of those that are played without -all.
 var outageCells = map[string]string{
@@ -335,7 +359,6 @@ var beyondSimulation = map[string]string{
 	"move-reads-as-absent":        "internal/controller",
 	"skipped-reads-as-absent":     "internal/controller",
 	"spent-budget-ignored":        "internal/controller",
-	"prune-after-refused-read":    "internal/apply",
 	"overlapping-waits-add-up":    "internal/controller",
 	"read-overtakes-write":        "controllerruntime/harkctrl",
 	"restore-not-reported":        "internal/controller",

@@ -25,7 +25,7 @@ func TestBugs_applyToExactlyOnePlace(t *testing.T) {
 	}
 	tables := []iter.Seq[string]{
 		maps.Keys(beyondSimulation), maps.Keys(oracleRules), maps.Keys(outageCells),
-		slices.Values(unlikeStock), slices.Values(worseThanPeer),
+		slices.Values(unlikeStock), slices.Values(worseThanPeer), slices.Values(ofPruning),
 	}
 	for _, table := range tables {
 		for name := range table {

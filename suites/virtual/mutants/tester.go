@@ -104,8 +104,12 @@ func (b bug) suites() []suite {
 		return appendMissing(suites, controllerSuites)
 	}
 
-	// Missing a bug takes a simulation minutes, so the one that is likelier to catch it comes first.
 	const simulation, ofControllers = "suites/virtual/simulation", "^TestController_keepsItsGuarantees$"
+	if slices.Contains(ofPruning, b.name) {
+		return []suite{{dir: simulation, tests: "^TestPrune_", simulation: true, seeds: simulationSeeds}}
+	}
+
+	// Missing a bug takes a simulation minutes, so the one that is likelier to catch it comes first.
 	suites := []suite{
 		{dir: simulation, tests: ofControllers, simulation: true, seeds: simulationSeeds},
 		{dir: simulation, skipped: ofControllers, simulation: true, seeds: simulationSeeds},

@@ -108,6 +108,10 @@
 // repaired, even behind a webhook that stamps each apply, and a restart sends no write
 // that the webhook does not cause.
 //
+// A fourth one combines Prune and detached children with an optional kind, a revoked
+// namespace and OnDemand (prune_test.go). It demands that no wanted child is deleted, and
+// that each unwanted one is gone at rest, or is named by an error.
+//
 // A seed does not fix the order of goroutines, or the jitter of backoffs. So
 // SEED runs its seed up to 20 times, until it fails.
 //
