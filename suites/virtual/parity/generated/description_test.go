@@ -48,6 +48,8 @@ const (
 	oneWorker       trait = "has one worker instead of two"
 	adopts          trait = "adopts its password and its set if they have lost their owner"
 	detachesSet     trait = "gives its set no owner references, and prunes it in a finalizer if it has one"
+	readsOptional   trait = "looks for an object of an optional kind before it prunes, and goes on without the CRD"
+	fetchesSet      trait = "on hark.Manager, watches ConfigMaps on demand"
 
 	adapterQueue  trait = "on harkctrl, uses NewQueue"
 	adapterWrap   trait = "on harkctrl, uses Wrap"
@@ -145,6 +147,7 @@ const (
 	failWrite     happening = "the next write gets 500"
 	throttleLists happening = "lists get 429"
 	expireWatches happening = "all watches expire"
+	revokeTenant  happening = "a second namespace, whose ConfigMaps are watched too, is forbidden"
 	restart       happening = "the process restarts"
 	failover      happening = "the leader stops, and a standby takes over"
 	crash         happening = "the leader crashes, and a standby takes over"

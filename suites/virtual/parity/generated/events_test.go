@@ -3,6 +3,7 @@ package generated
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -95,6 +96,9 @@ func (w *world) begin(ctx context.Context, e event) (undo func()) {
 		w.server.CloseWatches()
 		utilruntime.Must(w.server.Create(w.t.Context(), &corev1.Namespace{GenerateName: "marker-"}))
 		w.server.Compact()
+	case revokeTenant:
+		w.server.Inject(harktest.Fault{Namespace: tenantNamespace, Code: http.StatusForbidden})
+		w.server.CloseWatches()
 	case restart, failover, crash:
 		w.replaceLeader(ctx, e.what)
 	}

@@ -58,6 +58,9 @@ func generate(seed uint64) description {
 	if g.oneIn(4) {
 		g.addEvent(g.pick(restart, failover, failover, crash))
 	}
+	if g.does(keepSet) {
+		g.chooseCompanionsOfSet()
+	}
 	slices.SortStableFunc(g.events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	return g.description
 }
@@ -232,6 +235,30 @@ func (g *generator) addEvent(what happening) {
 	}
 }
 
+// chooseCompanionsOfSet combines Prune with other features, as far as the peer can follow.
+func (g *generator) chooseCompanionsOfSet() {
+	if g.oneIn(2) {
+		g.traits = append(g.traits, readsOptional)
+	}
+
+	// A fetch is a list, which the peer does not need. A filter needs the content of all objects.
+	hasQuickLists := g.listDelay == 0 && !g.meets(throttleLists)
+	if g.oneIn(2) && hasQuickLists && !g.has(filtersChildren) {
+		g.traits = append(g.traits, fetchesSet)
+	}
+
+	// A process of the peer does not start while a namespace is forbidden. The other events come
+	// when the cache of that namespace has become stale.
+	staysUp := !g.meets(restart, failover, crash)
+	if hasQuickLists && staysUp && g.isSetDetached() {
+		g.addEvent(g.pick(editTask, deleteTask))
+		for i := range g.events {
+			g.events[i].at += time.Minute
+		}
+		g.events = append(g.events, event{what: revokeTenant, at: 5 * time.Second})
+	}
+}
+
 func TestGenerate_usesEveryIngredientInTheDefaultSeeds(t *testing.T) {
 	var printed strings.Builder
 	for seed := range uint64(defaultSeeds) {
@@ -240,7 +267,7 @@ func TestGenerate_usesEveryIngredientInTheDefaultSeeds(t *testing.T) {
 
 	wanted := slices.Concat(
 		asStrings(actions...), asStrings(happenings...), asStrings(traits...),
-		asStrings(restart, failover, crash),
+		asStrings(restart, failover, crash, revokeTenant), asStrings(readsOptional, fetchesSet),
 		asStrings(everyTime, ifCacheDiffers, oneAtATime, inParallel, generatedNames, uniqueErrors),
 		[]string{"by update", "by merge patch", "by apply", "by deletion", "by eviction"},
 		[]string{"is 10s late", "each list takes", "a webhook stamps", "has a timeout"},

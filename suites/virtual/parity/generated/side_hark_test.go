@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -48,6 +49,9 @@ func (d description) harkWatches() (watches []hark.Watch) {
 		watches = append(watches, d.ownsChildren[corev1.Pod]()...)
 	}
 
+	if d.has(readsOptional) {
+		watches = append(watches, hark.Reads[unstructured.Unstructured]().OfKind(optionalKind).Optional())
+	}
 	if d.ownsSecrets() {
 		watches = append(watches, d.withAdoption(hark.Owns[corev1.Secret]()))
 	}
@@ -77,8 +81,8 @@ func (d description) ownsChildren[T any]() []hark.Watch {
 		})
 	}
 	owns = d.withAdoption(owns)
-	if _, isConfigMap := any(new(T)).(*corev1.ConfigMap); isConfigMap && d.isSetDetached() {
-		owns = owns.Detached()
+	if _, isConfigMap := any(new(T)).(*corev1.ConfigMap); isConfigMap {
+		owns = d.withOptionsOfSet(owns)
 	}
 
 	switch {
@@ -91,6 +95,19 @@ func (d description) ownsChildren[T any]() []hark.Watch {
 		}
 	}
 	return []hark.Watch{owns}
+}
+
+func (d description) withOptionsOfSet(owns hark.Watch) hark.Watch {
+	if d.isSetDetached() {
+		owns = owns.Detached()
+	}
+	if d.has(fetchesSet) {
+		owns = owns.OnDemand()
+	}
+	if d.meets(revokeTenant) {
+		owns = owns.InNamespaces(namespace, tenantNamespace)
+	}
+	return owns
 }
 
 func (d description) withAdoption(owns hark.Watch) hark.Watch {
@@ -130,6 +147,13 @@ func (l harkLibrary) applyAndCount[T any](ctx context.Context, t target, child r
 }
 
 func (l harkLibrary) prune(ctx context.Context, task *Task, keep ...string) error {
+	if l.world.has(readsOptional) {
+		_, err := hark.Get[unstructured.Unstructured](ctx, l.cache, hark.Key{Namespace: namespace, Name: task.Name})
+		if !errors.Is(err, hark.ErrKindMissing) {
+			return err
+		}
+	}
+
 	selector := hark.ControlledBy(task)
 	if l.world.does(keepChild) {
 		selector = hark.MatchingLabels(map[string]string{partLabel: setPart})

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
@@ -38,10 +39,15 @@ func (w *world) runtimeOptions(common testbed.Options) testbed.RuntimeOptions {
 	if w.has(selectsTasks) {
 		o.Cache.ByObject[&Task{}] = selected
 	}
+	var ofConfigMaps cache.ByObject
 	if w.has(oneSelector) || w.has(twoSelectors) {
-		o.Cache.ByObject[&corev1.ConfigMap{}] = selected
+		ofConfigMaps = selected
 		o.Cache.ByObject[&corev1.Pod{}] = selected
 	}
+	if w.meets(revokeTenant) {
+		ofConfigMaps.Namespaces = map[string]cache.Config{namespace: {}, tenantNamespace: {}}
+	}
+	o.Cache.ByObject[&corev1.ConfigMap{}] = ofConfigMaps
 
 	o.Adapter = testbed.Adapter{
 		Cache:          w.side == adapterSide,
@@ -198,6 +204,12 @@ func (l runtimeLibrary) apply(
 }
 
 func (l runtimeLibrary) prune(ctx context.Context, task *Task, keep ...string) error {
+	if l.has(readsOptional) {
+		if _, err := l.client.RESTMapper().RESTMapping(optionalKind.GroupKind()); !meta.IsNoMatchError(err) {
+			return err
+		}
+	}
+
 	var children corev1.ConfigMapList
 	if err := l.list(ctx, task.Name, &children); err != nil {
 		return err

@@ -42,6 +42,9 @@ const (
 	sharedName    = "shared"
 	finalizerName = "example.com/cloud"
 
+	// tenantNamespace has no objects, and is watched only in order to be forbidden.
+	tenantNamespace = "tenant"
+
 	// valueKey is the key of a value in data, labels and annotations.
 	valueKey = "value"
 	// ownerLabel has the name of a child's Task, or sharedName.
@@ -52,6 +55,9 @@ const (
 	// partLabel is setPart or passwordPart on the children of these two steps.
 	partLabel = "part"
 )
+
+// optionalKind has no CRD.
+var optionalKind = testbed.TaskKind.GroupVersion().WithKind("Limit")
 
 func keyOf(name string) client.ObjectKey {
 	return client.ObjectKey{Namespace: namespace, Name: name}

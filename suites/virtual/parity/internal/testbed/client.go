@@ -43,7 +43,11 @@ var mapper = newMapper(
 func newMapper(objects ...client.Object) meta.RESTMapper {
 	m := meta.NewDefaultRESTMapper(nil)
 	for _, object := range objects {
-		m.Add(must.Get(apiutil.GVKForObject(object, Scheme)), meta.RESTScopeNamespace)
+		kind := must.Get(apiutil.GVKForObject(object, Scheme))
+		m.Add(kind, meta.RESTScopeNamespace)
+
+		// A cache of several namespaces also asks for the kind of a list.
+		m.Add(kind.GroupVersion().WithKind(kind.Kind+"List"), meta.RESTScopeNamespace)
 	}
 	return m
 }
