@@ -14,7 +14,7 @@ CLIENT_GO ?= v0.38.0
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
 PACKAGES ?= ./... ./cmd/hark/...
 # The suites whose tests need only Go. Parity has a target of its own.
-SUITES    = $(filter-out %/parity %/parity/generated,$(shell $(GO) list ./suites/virtual/...)) $(shell $(GO) list ./suites/real/compat ./suites/repository/...)
+SUITES    = $(filter-out %/parity %/parity/programs,$(shell $(GO) list ./suites/virtual/...)) $(shell $(GO) list ./suites/real/compat ./suites/repository/...)
 MODULES   = $(shell $(GO) list -m -f '"{{.Dir}}"')
 # Without grpc's pages of traces the linker drops methods that nothing calls: programs get much smaller.
 BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
@@ -64,7 +64,7 @@ client-go: # the short tests of what calls client-go, and the tool's build, with
 # The suites that are left out need controller-runtime.
 client-go-all: # the same for all tests of the library and the tool, at their full length
 	@$(WITH_CLIENT_GO) test $(CLIENT_GO_FLAGS) -vet=off -timeout 30m \
-		$(PACKAGES) ./suites/real/compat $(addprefix ./suites/virtual/,cases generated simulation soak)
+		$(PACKAGES) ./suites/real/compat $(addprefix ./suites/virtual/,cases crdfactory simulation soak)
 
 # golangci-lint caches findings with their paths, so checkouts cannot share a cache.
 lint lint-rest: export GOLANGCI_LINT_CACHE = $(CURDIR)/bin/lint-cache
@@ -101,7 +101,7 @@ parity: ## reconcilers on Hark and on controller-runtime; RUN=drain for some, V=
 	$(if $(RUN),,$(GENERATED))
 
 # On one thread a seed needs the least CPU, because virtual time leaves little to do in parallel.
-GENERATED = HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -C suites/virtual/parity/generated -vet=off -count=1 -cpu 1 -timeout 2h
+GENERATED = HARK_SEED=$(SEED) $(LESS_GC) $(GO) test -C suites/virtual/parity/programs -vet=off -count=1 -cpu 1 -timeout 2h
 
 parity-generated: SEEDS = 5000
 parity-generated: # more generated programs beside controller-runtime; SEEDS=5000 FIRST=1, or SEED=42 TRACE=1 for one

@@ -41,7 +41,7 @@ const (
 )
 
 // generated is the package that runs generated programs beside controller-runtime.
-const generated = "suites/virtual/parity/generated"
+const generated = "suites/virtual/parity/programs"
 
 // controllerSuites are the ordinary tests that run whole controllers. So they
 // can catch a bug in any package that a controller uses, not only in their own.
@@ -331,7 +331,7 @@ func (t *tester) build(dir string) (string, error) {
 }
 
 // summaries match the lines that say most about a failure, the best first. The
-// first three are printed by suites/virtual/simulation, harkctrl's oracle and generated.
+// first three are printed by suites/virtual/simulation, harkctrl's oracle and the generated programs.
 var summaries = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^ *\d+ seeds: (.*)`),
 	regexp.MustCompile(`(broken rule: .*)`),

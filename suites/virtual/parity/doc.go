@@ -23,5 +23,5 @@
 // hark.Controller may also send one small request for each write whose response
 // has no version. These rules are in compare_test.go.
 //
-// The package generated below this one does the same for random programs.
+// The package programs below this one does the same for random programs.
 package parity

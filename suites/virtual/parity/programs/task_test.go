@@ -1,4 +1,4 @@
-package generated
+package programs
 
 import (
 	corev1 "k8s.io/api/core/v1"

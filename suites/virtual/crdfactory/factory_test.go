@@ -1,6 +1,6 @@
-// Package generated_test tests clientgo.Use with the generated code of another
+// Package crdfactory_test tests clientgo.Use with the generated code of another
 // API than client-go's. The library's module has no such dependency.
-package generated_test
+package crdfactory_test
 
 import (
 	"testing"

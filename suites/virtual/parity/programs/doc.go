@@ -1,4 +1,4 @@
-// Package generated checks that Hark harms no ordinary program. Its parent has
+// Package programs checks that Hark harms no ordinary program. Its parent has
 // reconcilers that somebody has thought of, and this package generates them.
 //
 // A seed gives a description: a program, and the conditions under which it runs
@@ -22,4 +22,4 @@
 // it:
 //
 //	make parity-generated SEED=42 TRACE=1
-package generated
+package programs
