@@ -6,14 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/gocampus/hark/internal/election/membership"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/support/opaque"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/workqueue"
@@ -165,117 +161,4 @@ func (c *Collector) remove(stopped *controller) {
 	c.controllers = slices.DeleteFunc(c.controllers, func(other *controller) bool {
 		return other == stopped
 	})
-}
-
-// sanitizeLabel replaces invalid UTF-8, which Prometheus rejects in a label.
-func sanitizeLabel(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
-
-// ownCollector is the prometheus.Collector for ownMetrics.
-type ownCollector struct{ of *Collector }
-
-// Describe implements prometheus.Collector.
-func (ownCollector) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, m := range ownMetrics {
-		descriptions <- m.Desc
-	}
-}
-
-// Collect implements prometheus.Collector.
-func (o ownCollector) Collect(out chan<- prometheus.Metric) {
-	all := func(*telemetry.Status) bool { return true }
-	o.of.collect(all, func(series prometheus.Metric) {
-		if slices.ContainsFunc(ownMetrics, func(m metric) bool { return m.Desc == series.Desc() }) {
-			out <- series
-		}
-	})
-}
-
-// sink receives the series of one scrape.
-type sink func(prometheus.Metric)
-
-// send passes on one value of a counter or a gauge.
-func (out sink) send(m metric, value float64, labels ...string) {
-	out(prometheus.MustNewConstMetric(m.Desc, m.valueType, value, labels...))
-}
-
-// unixSeconds returns t as a Prometheus timestamp.
-func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
-
-// collect passes the current value of each metric to out. Of the series of
-// controllers, it passes only those for which isWanted returns true.
-func (c *Collector) collect(isWanted func(*telemetry.Status) bool, out sink) {
-	c.mu.Lock()
-	controllers := slices.Clone(c.controllers)
-	c.mu.Unlock()
-
-	// Controllers share informers and Leases. Gather them by name first, so
-	// that each series is sent only once.
-	informers := map[string]informer.Status{}
-	leases := map[string]membership.LeaseStatus{}
-	for _, ctrl := range controllers {
-		status := ctrl.status()
-		if !status.InformersOnly && isWanted(&status) {
-			ctrl.collect(out, &status)
-		}
-
-		for _, i := range status.Informers {
-			mergeInformer(informers, i)
-		}
-
-		// Each controller reports whether it works under the Lease, and one may
-		// still be updating its caches while another already works. Prefer the
-		// status of one that works.
-		for _, l := range status.Replicas.Leases {
-			if name := sanitizeLabel(l.Lease); !leases[name].Working {
-				leases[name] = l
-			}
-		}
-	}
-
-	for name, status := range informers {
-		collectInformer(out, name, status)
-	}
-	collectLeases(out, leases)
-}
-
-// mergeInformer adds an informer to byName. If several share a name, the last one
-// is reported, but with the worst failures of any of them.
-func mergeInformer(byName map[string]informer.Status, i telemetry.Informer) {
-	name := sanitizeLabel(i.Name)
-	if i.IsMissingOptional() {
-		// Requests for an optional kind fail until its CRD is installed, which is
-		// no reason for an alert.
-		i.Reflector.Failures = 0
-	}
-	i.Reflector.Failures = max(i.Reflector.Failures, byName[name].Reflector.Failures)
-	i.Reflector.Stale = i.Reflector.Stale || byName[name].Reflector.Stale
-	byName[name] = i.Status
-}
-
-// collectInformer reports the series of an informer and its handlers.
-func collectInformer(out sink, name string, status informer.Status) {
-	out.send(objects, float64(status.Objects), name)
-	out.send(events, float64(status.Reflector.Counts.Events), name)
-	out.send(relists, float64(status.Reflector.Counts.Relists), name)
-	out.send(watchFailures, float64(status.Reflector.Failures), name)
-	out.send(stale, boolToFloat(status.Reflector.Stale), name)
-	if at := status.Reflector.LastEvent; !at.IsZero() {
-		out.send(lastEvent, unixSeconds(at), name)
-	}
-
-	// Handlers with the same name share a series.
-	byHandler := map[string]int{}
-	for _, h := range status.Handlers {
-		byHandler[sanitizeLabel(h.Name)] += h.Pending
-	}
-	for handler, n := range byHandler {
-		out.send(pendingEvents, float64(n), name, handler)
-	}
-}
-
-func boolToFloat(set bool) float64 {
-	if set {
-		return 1
-	}
-	return 0
 }
