@@ -223,13 +223,7 @@ func (r *dashReader) fetchOverview(ctx context.Context) ([]string, error) {
 	}
 
 	var failing dashapi.KeyList
-	failingPath := "api/keys?limit=10&state=parked,failing,waiting"
-
-	// A dashboard refuses a state that it does not know, so ask only for one that it has.
-	hasAbandonedKeys := func(c dashapi.Controller) bool { return c.Keys.Abandoned > 0 }
-	if slices.ContainsFunc(status.Controllers, hasAbandonedKeys) {
-		failingPath += ",abandoned"
-	}
+	const failingPath = "api/keys?limit=10&state=parked,failing,waiting,abandoned"
 	if _, err := r.fetchJSON(ctx, failingPath, &failing); err != nil {
 		return nil, err
 	}
