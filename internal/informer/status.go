@@ -3,6 +3,7 @@ package informer
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
@@ -11,10 +12,17 @@ import (
 	"github.com/gocampus/hark/watch"
 )
 
+// Serial tells the informers of a process apart, which their names do not: two caches
+// may select the same objects. No informer has the Serial 0.
+type Serial uint64
+
+var lastSerial atomic.Uint64
+
 // Status is a snapshot of an informer's state, for the dashboard, metrics and
 // logs. Its fields are read one after the other, so they may be from slightly
 // different moments.
 type Status struct {
+	Serial Serial `json:"-"`
 	// Reflector is the state of its watch. If it has several watches, Reflector
 	// describes the one with the worst problem, and has the sums of their counts.
 	Reflector reflector.Status
@@ -72,7 +80,7 @@ func (i *Informer) Status() Status {
 	handlers := slices.Clone(i.handlers)
 	i.mu.Unlock()
 
-	s := Status{Scope: i.Scope().String(), IsScopeUnset: i.Scope().IsUnset()}
+	s := Status{Serial: i.serial, Scope: i.Scope().String(), IsScopeUnset: i.Scope().IsUnset()}
 	s.Reflector, s.Watches = i.parts.status()
 	for _, w := range i.parts.allWatchers() {
 		stored := w.store.Stats()

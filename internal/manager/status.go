@@ -72,6 +72,9 @@ func (c *Controller) status() telemetry.Status {
 	// would be returned as complete.
 	connected := chans.IsClosed(c.cache.connected)
 	s := c.core.Status()
+	if client := c.manager.client; client != nil {
+		s.Host = telemetry.HostOf(client)
+	}
 	if connected {
 		return s
 	}

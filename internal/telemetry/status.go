@@ -21,6 +21,9 @@ import (
 type Status struct {
 	// Name of the controller, and of its event handlers.
 	Name string
+	// Host names the cluster of the controller and its Informers, as HostOf does. It
+	// may be "" in a program that can have only one cluster.
+	Host string
 	// Kind of the objects that it reconciles. It may be zero until the controller
 	// runs, and is then a guess until the server has confirmed it.
 	Kind kube.Kind
