@@ -1,5 +1,6 @@
 # Prometheus alert rules for controllers with the metrics of package observe/metrics, and for hark run --health. docs/operate/alerts.md explains them.
 # So that one cause fires one alert, each rule joins the replicas of a job, and "unless" leaves out what follows from another alert.
+# A process with several clusters has the series hark_cluster_…. Its alerts for informers name the cluster in the label host, and hide no others.
 # They need a running process: keep your alerts on restarts and on up == 0.
 groups:
 - name: hark
@@ -12,7 +13,10 @@ groups:
           hark_lease_status_reason{reason=~"NotSynced|NotStarted"}
             unless on (namespace, job, name) max_over_time(hark_lease_status_reason{reason=~"Forbidden|RequestFailed"}[2m])
         )
-        unless on (namespace, job) min by (namespace, job) (hark_informer_stale + hark_informer_failures) > 0
+        unless on (namespace, job) (
+          min by (namespace, job) (hark_informer_stale + hark_informer_failures) > 0
+            unless on (namespace, job) hark_cluster_objects
+        )
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -29,19 +33,30 @@ groups:
       action: hark_lease_status_reason names the replicas. Check their service account and its RBAC rules for Leases.
   # A cache is stale only after 40 s without a watch or 160 s of silence, so this rule does not wait any longer.
   - alert: InformerStale
-    expr: count by (namespace, job) (max by (namespace, job, informer) (hark_informer_stale) > 0)
+    expr: |
+      count by (namespace, job) (
+        max by (namespace, job, informer) (hark_informer_stale unless on (namespace, job, instance) hark_cluster_objects) > 0
+      )
+        or max by (namespace, job, host) (hark_cluster_stale_informers) > 0
     labels: {severity: critical}
     annotations:
-      summary: 'The caches of {{ $value }} kinds are stale in at least one replica. That replica does not see their changes.'
-      action: hark_informer_stale names the replicas. Their logs and dashboards have the reason, such as a missing permission, a server that does not answer, an object that cannot be decoded, or a slow relist of many objects.
+      summary: 'The caches of {{ $value }} kinds{{ with $labels.host }} of the cluster {{ . }}{{ end }} are stale in at least one replica. That replica does not see their changes.'
+      action: '{{ if $labels.host }}hark_cluster_stale_informers{{ else }}hark_informer_stale{{ end }} names the replicas. Their logs and dashboards have the reason, such as a missing permission, a server that does not answer, an object that cannot be decoded, or a slow relist of many objects.'
   - alert: InformerFailing
     expr: |
-      count by (namespace, job) (max by (namespace, job, informer) (hark_informer_failures) > 0)
-        unless on (namespace, job) (hark_informer_stale == 1 or hark_controller_synced == 0)
+      (
+        count by (namespace, job) (
+          max by (namespace, job, informer) (hark_informer_failures unless on (namespace, job, instance) hark_cluster_objects) > 0
+        )
+          unless on (namespace, job) (hark_informer_stale == 1 or hark_controller_synced == 0)
+      ) or (
+        max by (namespace, job, host) (hark_cluster_failing_informers) > 0
+          unless on (namespace, job, host) hark_cluster_stale_informers > 0
+      )
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: 'No changes of {{ $value }} kinds arrive, because their requests fail.'
+      summary: 'No changes of {{ $value }} kinds{{ with $labels.host }} of the cluster {{ . }}{{ end }} arrive, because their requests fail.'
       action: The log has the kinds and the reason.
   - alert: ControllerNotSynced
     expr: |
@@ -49,6 +64,7 @@ groups:
         unless on (namespace, job) (
           hark_informer_stale == 1
             and on (namespace, job) min by (namespace, job) (hark_informer_stale + hark_informer_failures) > 0
+            unless on (namespace, job) hark_cluster_objects
         )
     for: 5m
     labels: {severity: critical}
@@ -85,7 +101,7 @@ groups:
   - alert: ControllerWaitingKeys
     expr: |
       sum by (namespace, job, controller) (hark_waiting_keys) > 0
-        unless on (namespace, job) hark_informer_stale == 1
+        unless on (namespace, job) (hark_informer_stale == 1 unless on (namespace, job) hark_cluster_objects)
     for: 10m
     labels: {severity: warning}
     annotations:

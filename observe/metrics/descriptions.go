@@ -136,6 +136,16 @@ var (
 		"Events that wait for a handler", "informer", "handler")
 )
 
+// Hark's own metrics of a cluster, which exist only while there are several.
+var (
+	clusterObjects = newGauge("hark_cluster_objects",
+		"Objects in the stores of the cluster's informers", "host")
+	clusterFailing = newGauge("hark_cluster_failing_informers",
+		"Informers of the cluster with failed requests since their last event", "host")
+	clusterStale = newGauge("hark_cluster_stale_informers",
+		"Informers of the cluster whose caches are stale", "host")
+)
+
 // standardMetrics have the names of controller-runtime and client-go, and
 // ownMetrics are the others. A new metric must be added to one of these lists,
 // because all other series are dropped.
@@ -153,6 +163,7 @@ var (
 		synced, oldestQueued, parkedKeys, failingKeys, waitingKeys, queuedKeys,
 		stuck, allBusy, loopingKeys, fights, missingObjectKeys, oldestFailing,
 		objects, events, relists, watchFailures, stale, lastEvent, pendingEvents,
+		clusterObjects, clusterFailing, clusterStale,
 		leaseHolder, leaseAcquired, leaseReason,
 	}
 )

@@ -132,6 +132,23 @@
 // The reasons are explained in
 // https://github.com/gocampus/hark/blob/main/docs/operate/troubleshooting.md#there-is-no-leader.
 //
+// # Several clusters and caches
+//
+// Informers with the same label share their series, which then have the sum of their
+// objects and counts, and the worst of their failures, staleness and last events. A
+// counter does not fall when one of them stops.
+//
+// While a Collector observes more than one cluster, each also has these series. The
+// label host is the address and path of the cluster's API server:
+//
+//	hark_cluster_objects{host}
+//	hark_cluster_failing_informers{host}
+//	    informers with failed requests since their last event
+//	hark_cluster_stale_informers{host}
+//
+// Namespaces and selectors may differ from one cluster to the next. So an informer that
+// has any then gets a label without them, such as "selected pods (v1)".
+//
 // See https://book.kubebuilder.io/reference/metrics-reference for
 // controller-runtime's metrics.
 package metrics

@@ -34,9 +34,11 @@ type Collector struct {
 	standardOnce sync.Once
 	standardErr  error
 
+	informers informerSeries
+
 	// mu guards the fields below.
 	mu          sync.Mutex
-	controllers []*controller // their names are unique
+	controllers []*controller // their names are unique, except for those of caches
 
 	// allStopped is set if no controller runs any more. controllers then holds
 	// only the final values of the one that stopped last: see remove.
@@ -97,8 +99,9 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 		c.allStopped = false
 	}
 
+	// A cache has no series under its name, and a fleet has a thousand caches.
 	sameName := func(other *controller) bool { return other.name == added.name }
-	for n := 2; slices.ContainsFunc(c.controllers, sameName); n++ {
+	for n := 2; !status.InformersOnly && slices.ContainsFunc(c.controllers, sameName); n++ {
 		added.name = name + "-" + strconv.Itoa(n)
 	}
 	added.histograms = newHistograms(added.name)
@@ -142,6 +145,13 @@ func (c *Collector) attach(to telemetry.Controller) telemetry.Hooks {
 func (c *Collector) remove(stopped *controller) {
 	last := stopped.status()
 	totalAdds := stopped.updateAdds(&last.Queue)
+	c.informers.recordFinalCounts(last.Informers)
+
+	// A cache comes and goes with its cluster. The alert for a dead one must end when
+	// that is removed, even if it was the last.
+	if last.InformersOnly {
+		last.Informers = nil
+	}
 	for i := range last.Informers {
 		last.Informers[i].All = nil
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/gocampus/hark/internal/election/membership"
-	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/telemetry"
 )
 
@@ -30,12 +29,13 @@ func (ownCollector) Describe(descriptions chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (o ownCollector) Collect(out chan<- prometheus.Metric) {
-	all := func(*telemetry.Status) bool { return true }
-	o.of.collect(all, func(series prometheus.Metric) {
+	own := func(series prometheus.Metric) {
 		if slices.ContainsFunc(ownMetrics, func(m metric) bool { return m.Desc == series.Desc() }) {
 			out <- series
 		}
-	})
+	}
+	all := func(*telemetry.Status) bool { return true }
+	o.of.informers.collect(own, func() []telemetry.Status { return o.of.collect(all, own) })
 }
 
 // sink receives the series of one scrape.
@@ -49,25 +49,24 @@ func (out sink) send(m metric, value float64, labels ...string) {
 // unixSeconds returns t as a Prometheus timestamp.
 func unixSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
-// collect passes the current value of each metric to out. Of the series of
-// controllers, it passes only those for which isWanted returns true.
-func (c *Collector) collect(isWanted func(*telemetry.Status) bool, out sink) {
+// collect passes the series of controllers and Leases to out, and returns the status
+// of each controller. It leaves out the series of a controller unless isWanted returns
+// true.
+func (c *Collector) collect(
+	isWanted func(*telemetry.Status) bool, out sink,
+) (statuses []telemetry.Status) {
 	c.mu.Lock()
 	controllers := slices.Clone(c.controllers)
 	c.mu.Unlock()
 
-	// Controllers share informers and Leases. Gather them by name first, so
-	// that each series is sent only once.
-	informers := map[string]informer.Status{}
+	// Controllers share Leases. Gather them by name first, so that each series is
+	// sent only once.
 	leases := map[string]membership.LeaseStatus{}
 	for _, ctrl := range controllers {
 		status := ctrl.status()
+		statuses = append(statuses, status)
 		if !status.InformersOnly && isWanted(&status) {
 			ctrl.collect(out, &status)
-		}
-
-		for _, i := range status.Informers {
-			mergeInformer(informers, i)
 		}
 
 		// Each controller reports whether it works under the Lease, and one may
@@ -80,10 +79,8 @@ func (c *Collector) collect(isWanted func(*telemetry.Status) bool, out sink) {
 		}
 	}
 
-	for name, status := range informers {
-		collectInformer(out, name, status)
-	}
 	collectLeases(out, leases)
+	return statuses
 }
 
 func boolToFloat(set bool) float64 {
