@@ -54,8 +54,8 @@ type Dashboard struct {
 	// once a controller has been attached, so recorder.versionsLimit can divide
 	// by it.
 	numControllers atomic.Int32
-	// server holds the API server's version as a string, once it is known.
-	server atomic.Value
+	// server is the last answer that AskServer has got, or nil.
+	server atomic.Pointer[serverVersion]
 
 	// These fields say who causes the load: see load.go. Each has its own lock.
 	workerTime recentSums   // the seconds spent in reconciles, by namespace
@@ -90,6 +90,21 @@ func New(o Options) *Dashboard {
 	return d
 }
 
+// serverVersion is the version of a cluster's API server.
+type serverVersion struct{ host, version string }
+
+// versionOf returns the version of the program's only cluster, or "" if that is not known.
+func (d *Dashboard) versionOf(hosts telemetry.Hosts) string {
+	server := d.server.Load()
+	if server == nil || hosts.IsFleet() {
+		return ""
+	}
+	if hasLeft := len(hosts) > 0 && !hosts[server.host]; hasLeft {
+		return ""
+	}
+	return server.version
+}
+
 // AskServer asks the API server for its version, which the page shows. It
 // blocks until the request has ended. The hooks from Attach call it, so a
 // program needs to call it only if it attaches nothing.
@@ -105,7 +120,7 @@ func (d *Dashboard) AskServer(ctx context.Context, client *kube.Client) {
 	answer, err := api.RESTClient().Get().AbsPath("/version").Do(ctx).Raw()
 	var server version.Info
 	if err == nil && json.Unmarshal(answer, &server) == nil {
-		d.server.Store(server.GitVersion)
+		d.server.Store(&serverVersion{host: telemetry.HostOf(client), version: server.GitVersion})
 	}
 }
 

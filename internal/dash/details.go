@@ -63,7 +63,13 @@ func (d *Dashboard) keyDetails(id string) (*dashapi.KeyDetails, error) {
 	}
 
 	now := time.Now()
-	informers, ids := d.informerList(now)
+	fleet := d.surveyInformers(now)
+	informers, ids := fleet.sums()
+	if fleet.hosts.IsFleet() {
+		// A sum also fails if only another cluster does.
+		informers = fleet.byHost()[r.controller.Status().Host].failingInformers(ids)
+	}
+
 	snap := r.fullSnapshot() // first, so that the status comes from it too
 	status := r.controllerDocument(now, ids)
 	details := &dashapi.KeyDetails{Time: now, WaitsFor: status.WaitsFor, Runs: []dashapi.Run{}}
@@ -189,7 +195,7 @@ func (r *recorder) explainUnknownKey(k watch.Key, status *dashapi.Controller) er
 		}
 		scopes = append(scopes, i.Scope)
 		synced = synced && i.Synced
-		watchesAll = watchesAll || selectsAll(informer)
+		watchesAll = watchesAll || informer.SelectsAll()
 	}
 
 	switch {

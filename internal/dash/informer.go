@@ -65,11 +65,7 @@ func (d *Dashboard) showInformers(ctx context.Context, status func() telemetry.S
 	}()
 
 	wait.NonSlidingUntil(func() {
-		events := map[string]uint64{}
-		for _, i := range status().Informers {
-			events[informerIdentity(new(informerDocument(i)))] = i.Reflector.Counts.Events
-		}
-		set.samples.add(sample{time: time.Now(), events: events})
+		set.samples.add(sample{time: time.Now(), events: eventTotals(status())}, samplesForRates)
 	}, sampleInterval, ctx.Done())
 }
 
@@ -81,12 +77,12 @@ const maxUnobserved = 10
 // notice, the page would claim that all is well while they fail, or while they
 // wait for this process to become the leader. shown holds the controllers that
 // the dashboard does see.
-func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []dashapi.Attention) {
-	_, sets := d.controllersAndInformers()
+func (d *Dashboard) unobservedNotices(
+	caches []telemetry.Status, shown []dashapi.Controller,
+) (notices []dashapi.Attention) {
 	byName := map[string]dashapi.Unobserved{}
 	isStandby := false
-	for _, set := range sets {
-		status := set.status()
+	for _, status := range caches {
 		isStandby = isStandby || status.AwaitsElection
 		for _, c := range status.Unobserved {
 			byName[c.Name] = dashapi.Unobserved(c)
@@ -118,8 +114,8 @@ func (d *Dashboard) unobservedNotices(shown []dashapi.Controller) (notices []das
 }
 
 // informerDocument converts the status of an informer. The result lacks
-// EventsPerSecond, and its ID may not be unique. Dashboard.informerList
-// completes both.
+// EventsPerSecond, and its ID may not be unique. Dashboard.surveyInformers
+// and survey.sums complete both.
 func informerDocument(status telemetry.Informer) dashapi.Informer {
 	kind := status.Kind
 	r := status.Reflector
@@ -239,12 +235,6 @@ func failingNamespaces(watches []informer.WatchStatus) (namespaces []string) {
 		}
 	}
 	return namespaces
-}
-
-// selectsAll reports whether an informer caches all objects of its kind.
-func selectsAll(i telemetry.Informer) bool {
-	hasAllNamespaces := !i.Kind.Namespaced || (i.Options.Namespace == "" && i.Scope == "")
-	return hasAllNamespaces && i.Options.LabelSelector == "" && i.Options.FieldSelector == ""
 }
 
 // describeSelection says which objects an informer caches, as in "namespace

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
-	"github.com/gocampus/hark/internal/telemetry"
 )
 
 // This file computes the part of the overview that says who causes the load:
@@ -130,8 +129,11 @@ func (d *Dashboard) bytesByNamespace(now time.Time) map[string]int {
 
 	sizes := map[string]int{}
 	objects := 0
-	for _, informer := range d.readableInformers() {
-		for object := range informer.All {
+	for _, i := range d.surveyInformers(now).informers {
+		if i.status.All == nil {
+			continue
+		}
+		for object := range i.status.All {
 			sizes[object.Key().Namespace] += object.Size()
 			objects++
 		}
@@ -145,31 +147,6 @@ func (d *Dashboard) bytesByNamespace(now time.Time) map[string]int {
 	d.load.bytesTime = now
 	d.load.bytesExpire = now.Add(min(time.Duration(objects)*bytesCacheTime, maxCacheTime))
 	return d.load.bytes
-}
-
-// readableInformers returns the informers whose cached objects can be iterated.
-// They are keyed by informerIdentity, so that an informer that several
-// controllers share is counted once.
-func (d *Dashboard) readableInformers() map[string]telemetry.Informer {
-	readable := map[string]telemetry.Informer{}
-	add := func(i telemetry.Informer) {
-		if i.All != nil {
-			readable[informerIdentity(new(informerDocument(i)))] = i
-		}
-	}
-
-	controllers, informers := d.controllersAndInformers()
-	for _, r := range controllers {
-		for _, i := range r.controller.Status().Informers {
-			add(i)
-		}
-	}
-	for _, set := range informers {
-		for _, i := range set.status().Informers {
-			add(i)
-		}
-	}
-	return readable
 }
 
 // heaviest returns up to maxLoadRows namespaces, the heaviest first, and the

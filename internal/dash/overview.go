@@ -2,7 +2,6 @@ package dash
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
@@ -23,7 +22,8 @@ func (d *Dashboard) controllersAndInformers() ([]*recorder, []*informerSet) {
 func (d *Dashboard) stateDocument() dashapi.Status {
 	now := time.Now()
 	controllers, _ := d.controllersAndInformers()
-	informers, ids := d.informerList(now)
+	fleet := d.surveyInformers(now)
+	informers, ids := fleet.sums()
 	// The lists start out empty rather than nil, so that they are encoded as []
 	// and not as null.
 	s := dashapi.Status{
@@ -31,106 +31,48 @@ func (d *Dashboard) stateDocument() dashapi.Status {
 		Time:        now,
 		Program:     d.options.Program,
 		Started:     d.started,
+		Server:      d.versionOf(fleet.hosts),
 		Actions:     []string{},
 		Attention:   []dashapi.Attention{},
 		Informers:   informers,
 		Controllers: []dashapi.Controller{},
 		Runs:        []dashapi.Run{},
 	}
-	s.Server, _ = d.server.Load().(string) // "" until the server has answered
+	if fleet.hosts.IsFleet() {
+		s.Clusters = len(fleet.hosts)
+	}
 	if d.options.Actions {
 		s.Actions = append(s.Actions, "requeue")
 	}
 
 	for _, r := range controllers {
-		s.Controllers = append(s.Controllers, r.controllerDocument(now, ids))
+		doc := r.controllerDocument(now, ids)
+		if fleet.hosts.IsFleet() {
+			doc.Host = r.controller.Status().Host
+		}
+		s.Controllers = append(s.Controllers, doc)
 		s.Runs = append(s.Runs, r.lastRunDocuments()...)
 	}
 	slices.SortStableFunc(s.Runs, func(a, b dashapi.Run) int { return b.Ended.Compare(a.Ended) })
 	s.Runs = s.Runs[:min(len(s.Runs), maxLastRuns)]
 
 	// The problems are derived from the informers and controllers above.
-	s.Attention, s.Notices = findProblems(&s, controllers)
-	s.Notices = append(s.Notices, d.unobservedNotices(s.Controllers)...)
+	var ofInformers []dashapi.Attention
+	if fleet.hosts.IsFleet() {
+		ofInformers = clusterProblems(fleet, &s, ids)
+	} else {
+		ofInformers = informerProblems(s.Informers, s.Controllers, now)
+	}
+	s.Attention, s.Notices = findProblems(&s, ofInformers, controllers)
+	s.Notices = append(s.Notices, d.unobservedNotices(fleet.caches, s.Controllers)...)
 	s.Moves = lastMoves(controllers)
 	s.Load = d.loadDocument()
 	return s
 }
 
-// informerIdentity returns the string by which the dashboard tells informers
-// apart. Informers with the same resource, version, selection and content count
-// as one. The identity is internal, and users see the shorter
-// dashapi.Informer.ID instead.
-func informerIdentity(s *dashapi.Informer) string {
-	return s.Resource + " " + s.Version + " " + s.Scope + " " + s.Content
-}
-
-// informerList returns the document of each informer once, even if several
-// controllers use it. ids maps each informerIdentity to the ID that users see.
-func (d *Dashboard) informerList(now time.Time) (list []dashapi.Informer, ids map[string]string) {
-	controllers, informers := d.controllersAndInformers()
-	list = []dashapi.Informer{}
-	ids = map[string]string{}
-	add := func(s dashapi.Informer, samples []sample) {
-		identity := informerIdentity(&s)
-		if ids[identity] != "" {
-			return
-		}
-		ids[identity] = s.ID
-		if before, ok := rateBaseline(samples, now); ok {
-			s.EventsPerSecond = rate(s.Counts.Events, before.events[identity], now.Sub(before.time))
-		}
-		list = append(list, s)
-	}
-
-	for _, r := range controllers {
-		samples := r.samples.all()
-		for _, s := range r.informerDocuments() {
-			add(s, samples)
-		}
-	}
-	for _, set := range informers {
-		for _, i := range set.status().Informers {
-			s := informerDocument(i)
-			s.Handlers = []dashapi.Handler{} // these handlers belong to no controller
-			add(s, set.samples.all())
-		}
-	}
-
-	qualifyInformerIDs(list, ids)
-	return list, ids
-}
-
-// qualifyInformerIDs extends the IDs in both list and ids, so that users can
-// tell the informers of one resource apart. It appends the selection (Scope) if
-// several informers have the same resource, and the Content if an informer does
-// not cache whole objects. For example, "pods" may become "pods (namespace
-// shop, metadata only)".
-func qualifyInformerIDs(list []dashapi.Informer, ids map[string]string) {
-	ofResource := map[string]int{}
-	for _, s := range list {
-		ofResource[s.Resource]++
-	}
-
-	for i := range list {
-		s := &list[i]
-		var details []string
-		if ofResource[s.Resource] > 1 {
-			details = append(details, s.Scope)
-		}
-		if s.Content != "" {
-			details = append(details, s.Content)
-		}
-		if len(details) > 0 {
-			s.ID += " (" + strings.Join(details, ", ") + ")"
-			ids[informerIdentity(s)] = s.ID
-		}
-	}
-}
-
 // controllerDocument returns the complete document of a controller. It starts
 // from the cached snapshot, and adds the current totals, the event handlers,
-// the rates and the state. ids comes from informerList.
+// the rates and the state. ids comes from survey.sums.
 func (r *recorder) controllerDocument(now time.Time, ids map[string]string) dashapi.Controller {
 	snap := r.snapshot()
 	if !snap.isStopping && r.isStopping() {

@@ -41,11 +41,12 @@ var connectionCodes = []string{"unauthorized", "throttled", "unreachable", "sile
 var temporaryCodes = []string{"throttled", "unreachable", "silent", "server-error"}
 
 // findProblems returns the problems, the worst first, and the notices.
-// controllers[i] must be the recorder of s.Controllers[i].
+// ofInformers holds the problems of the informers, and controllers[i] must be the
+// recorder of s.Controllers[i].
 func findProblems(
-	s *dashapi.Status, controllers []*recorder,
+	s *dashapi.Status, ofInformers []dashapi.Attention, controllers []*recorder,
 ) (problems, notices []dashapi.Attention) {
-	problems, notices = addLeaseFindings(informerProblems(s), s)
+	problems, notices = addLeaseFindings(ofInformers, s)
 	problems = append(problems, overrunHandlers(s)...)
 	problems = append(problems, groupFailingKeys(controllers)...)
 
@@ -65,14 +66,17 @@ func findProblems(
 			r.repeatingKeys(s.Time), workNotices, r.keysWithMissingObjects(), r.oldSnapshot(s.Time))
 	}
 
-	slices.SortStableFunc(problems, func(a, b dashapi.Attention) int {
-		return cmp.Or(
-			slices.Index(codesBySeverity, a.Code)-slices.Index(codesBySeverity, b.Code),
-			a.Since.Compare(b.Since))
-	})
+	slices.SortStableFunc(problems, mostSevereFirst)
 
 	// An empty list must be encoded as [], not as null.
 	return append([]dashapi.Attention{}, problems...), notices
+}
+
+// mostSevereFirst orders problems by codesBySeverity, and then the oldest first.
+func mostSevereFirst(a, b dashapi.Attention) int {
+	return cmp.Or(
+		slices.Index(codesBySeverity, a.Code)-slices.Index(codesBySeverity, b.Code),
+		a.Since.Compare(b.Since))
 }
 
 // addLeaseFindings returns the problems of the informers together with those of
@@ -82,10 +86,22 @@ func addLeaseFindings(
 	ofInformers []dashapi.Attention, s *dashapi.Status,
 ) (problems, notices []dashapi.Attention) {
 	problems = ofInformers
-	hasFailingInformer := len(ofInformers) > 0
-	outage := slices.IndexFunc(problems, isConnectionProblem)
+
+	// The informers of one cluster explain nothing about the Leases of another.
+	hosts := map[string]string{} // by the name of the controller
+	for _, c := range s.Controllers {
+		hosts[c.Name] = c.Host
+	}
+	hasFailingInformer := map[string]bool{} // by host
+	for _, a := range ofInformers {
+		hasFailingInformer[a.Host] = true
+	}
 
 	for _, a := range leaseFindings(s.Controllers, hasFailingInformer, s.Time) {
+		outage := slices.IndexFunc(ofInformers, func(p dashapi.Attention) bool {
+			isElsewhere := func(controller string) bool { return hosts[controller] != p.Host }
+			return isConnectionProblem(p) && !slices.ContainsFunc(a.Controllers, isElsewhere)
+		})
 		switch {
 		case a.Code == takingOver:
 			notices = append(notices, a)
@@ -150,40 +166,42 @@ func isOutage(a dashapi.Attention) bool { return a.Stale || isConnectionProblem(
 
 // informerProblems returns a problem for each informer that fails. Informers
 // that have the same problem with the connection share one entry.
-func informerProblems(s *dashapi.Status) (list []dashapi.Attention) {
-	for _, i := range s.Informers {
+func informerProblems(
+	informers []dashapi.Informer, controllers []dashapi.Controller, now time.Time,
+) (list []dashapi.Attention) {
+	for _, i := range informers {
 		// Give a temporary failure some time to pass, unless the cache is already
 		// stale.
-		isBrief := slices.Contains(temporaryCodes, i.State) && s.Time.Sub(i.Since) < settleTime
+		isBrief := slices.Contains(temporaryCodes, i.State) && now.Sub(i.Since) < settleTime
 		isTooEarly := isBrief && !i.Stale
 		if !isFailing(&i) || isTooEarly {
 			continue
 		}
 
-		a := informerProblem(&i, s.Controllers)
+		a := informerProblem(&i, controllers)
 		same := slices.IndexFunc(list, func(other dashapi.Attention) bool {
 			return other.Code == a.Code
 		})
 		if same < 0 || !isConnectionProblem(a) {
 			list = append(list, a)
-			continue
-		}
-
-		// Merge this informer into the entry of the first one with the same
-		// problem.
-		first := &list[same]
-		first.MoreInformers++
-		first.Controllers = appendNew(first.Controllers, a.Controllers...)
-		first.Stale = first.Stale || a.Stale
-
-		// The same keys may wait for several informers, so a sum could be too
-		// high.
-		first.Keys = max(first.Keys, a.Keys)
-		if a.Since.Before(first.Since) {
-			first.Since = a.Since
+		} else {
+			mergeInformerProblem(&list[same], a)
 		}
 	}
 	return list
+}
+
+// mergeInformerProblem lets the problem first stand for the informers of other too.
+func mergeInformerProblem(first *dashapi.Attention, other dashapi.Attention) {
+	first.MoreInformers += 1 + other.MoreInformers
+	first.Controllers = appendNew(first.Controllers, other.Controllers...)
+	first.Stale = first.Stale || other.Stale
+
+	// The same keys may wait for several informers, so a sum could be too high.
+	first.Keys = max(first.Keys, other.Keys)
+	if other.Code == first.Code && other.Since.Before(first.Since) {
+		first.Since = other.Since
+	}
 }
 
 // overrunHandlers returns a problem for each event handler that cannot keep up.

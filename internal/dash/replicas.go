@@ -103,9 +103,9 @@ func leaseCode(l dashapi.Lease, now time.Time) string {
 
 // leaseFindings returns the problems and notices about Leases, one for each
 // combination of code and reason. It leaves out the Leases of controllers
-// that are stopping or have stopped.
+// that are stopping or have stopped. hasFailingInformer is keyed by Controller.Host.
 func leaseFindings(
-	controllers []dashapi.Controller, hasFailingInformer bool, now time.Time,
+	controllers []dashapi.Controller, hasFailingInformer map[string]bool, now time.Time,
 ) (list []dashapi.Attention) {
 	for _, c := range controllers {
 		for _, l := range c.Leases {
@@ -115,7 +115,7 @@ func leaseFindings(
 			// the overview already says that they are not, the Lease adds nothing.
 			waitsForCaches := l.Reason == membership.ReasonNotSynced ||
 				l.Reason == membership.ReasonNotStarted || l.Reason == membership.ReasonCatchingUp
-			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer)
+			followsFromCaches := waitsForCaches && (c.State == notStarted || hasFailingInformer[c.Host])
 			isLeaving := c.State == stopping || c.State == stopped
 			if code == "" || isLeaving || followsFromCaches {
 				continue

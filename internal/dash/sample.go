@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/gocampus/hark/internal/display/dashapi"
+	"github.com/gocampus/hark/internal/telemetry"
 )
 
 // Controllers and informers report only totals. The dashboard samples them at a
@@ -17,6 +18,10 @@ import (
 const (
 	sampleInterval = 10 * time.Second
 	maxSamples     = 60 // ten minutes
+
+	// A chart needs one extra sample as the baseline for the rate of its oldest interval.
+	samplesForCharts = maxSamples + 1
+	samplesForRates  = 2 // see rateBaseline
 )
 
 // sample holds the totals at one moment. A sample of an informerSet has only
@@ -25,7 +30,7 @@ type sample struct {
 	time   time.Time
 	depth  int // queued keys
 	counts dashapi.ControllerCounts
-	events map[string]uint64 // the total of each informer, by informerIdentity
+	events map[telemetry.InformerKey]uint64 // the total of each informer
 }
 
 // samples holds the last samples, the oldest first. It is safe for concurrent
@@ -35,13 +40,12 @@ type samples struct {
 	list []sample
 }
 
-// add appends a sample, and drops the oldest one if there are too many.
-func (s *samples) add(next sample) {
+// add appends a sample, and drops the oldest one if there are more than limit.
+func (s *samples) add(next sample, limit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.list = append(s.list, next)
-	// One extra sample is the baseline for the rate of the oldest interval.
-	if len(s.list) > maxSamples+1 {
+	if len(s.list) > limit {
 		s.list = s.list[1:]
 	}
 }
@@ -60,7 +64,7 @@ func (s *samples) all() []sample {
 func (r *recorder) takeSamples(ctx context.Context) {
 	lastSweep := time.Now()
 	wait.NonSlidingUntil(func() {
-		r.samples.add(r.takeSample())
+		r.samples.add(r.takeSample(), samplesForCharts)
 		if time.Since(lastSweep) >= sweepInterval {
 			lastSweep = time.Now()
 			r.forgetDeleted(lastSweep)
@@ -75,11 +79,13 @@ func (r *recorder) takeSamples(ctx context.Context) {
 
 // takeSample returns the current totals of the controller and its informers.
 func (r *recorder) takeSample() sample {
-	s := sample{time: time.Now(), events: map[string]uint64{}}
+	status := r.controller.Status()
+	s := sample{time: time.Now(), events: eventTotals(status)}
+
 	// The queue may also hold keys that are not the controller's own objects, so
 	// its length is not the depth that the page shows. The snapshot has that
 	// depth. Taking one visits all keys, so skip it if the queue is empty.
-	if r.controller.Status().Queue.Queued > 0 {
+	if status.Queue.Queued > 0 {
 		s.depth = r.snapshot().status.Keys.Queued
 	} else {
 		// The last snapshot has the whole names and causes of the keys that were
@@ -88,9 +94,6 @@ func (r *recorder) takeSample() sample {
 	}
 
 	s.counts = r.totals(s.depth)
-	for _, i := range r.informerDocuments() {
-		s.events[informerIdentity(&i)] = i.Counts.Events
-	}
 	return s
 }
 

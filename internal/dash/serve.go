@@ -75,6 +75,9 @@ func (d *Dashboard) addRoutes() {
 		writeJSON(w, http.StatusOK, d.stateDocument())
 	})
 	d.mux.HandleFunc("GET /api/informers", d.serveInformers)
+	d.mux.HandleFunc("GET /api/clusters", func(w http.ResponseWriter, r *http.Request) {
+		writeJSON(w, http.StatusOK, d.findClusters(r.URL.Query().Get("q")))
+	})
 	d.mux.HandleFunc("GET /api/keys", d.serveKeys)
 	d.mux.HandleFunc("GET /api/keys/{id...}", func(w http.ResponseWriter, r *http.Request) {
 		d.serveLimited(w, r, func() (any, error) { return d.keyDetails(r.PathValue("id")) })
@@ -84,9 +87,15 @@ func (d *Dashboard) addRoutes() {
 }
 
 // serveInformers serves /api/informers.
-func (d *Dashboard) serveInformers(w http.ResponseWriter, _ *http.Request) {
-	list, _ := d.informerList(time.Now())
-	writeJSON(w, http.StatusOK, dashapi.InformerList{Time: time.Now(), Informers: list})
+func (d *Dashboard) serveInformers(w http.ResponseWriter, r *http.Request) {
+	now := time.Now()
+	informers := d.surveyInformers(now)
+	if host := r.URL.Query().Get("host"); host != "" {
+		informers = informers.byHost()[host]
+	}
+
+	list, _ := informers.sums()
+	writeJSON(w, http.StatusOK, dashapi.InformerList{Time: now, Informers: list})
 }
 
 // serveKeys serves one page of /api/keys.

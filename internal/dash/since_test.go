@@ -39,7 +39,7 @@ func TestLeaseFindings_countFromTheLeaseThatWasLostFirst(t *testing.T) {
 		{Lease: "x-1", Vacant: true, Reason: "RequestFailed", Changed: first},
 	}}
 
-	if found := leaseFindings([]dashapi.Controller{c}, false, now); len(found) != 1 ||
+	if found := leaseFindings([]dashapi.Controller{c}, nil, now); len(found) != 1 ||
 		!found[0].Since.Equal(first) {
 		t.Errorf("%+v; want one problem since %v", found, first)
 	}

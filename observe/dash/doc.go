@@ -54,6 +54,13 @@
 // Programs can read the same data as JSON, for example from /api/state.
 // [github.com/gocampus/hark/internal/display/dashapi] describes the documents.
 //
+// # Several clusters
+//
+// If a Dashboard observes several clusters, the overview begins with a line for each
+// cluster whose informers fail, and can be searched for the address of any cluster.
+// Its informers are the sums of all clusters. The page of an object warns only of
+// failing informers in its controller's own cluster.
+//
 // # Under controller-runtime
 //
 // controller-runtime owns the event handlers, the workers and the election, so the

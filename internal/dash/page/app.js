@@ -55,6 +55,7 @@ function takeToken() {
 }
 
 // ---- The address: #/, #/keys?state=parked, #/keys/CONTROLLER/NAMESPACE/NAME, #/informers
+// With several clusters also: #/?q=TEXT, #/informers?host=HOST
 
 function route() {
   const [path, query] = location.hash.replace(/^#\/?/, '').split('?');
@@ -73,11 +74,19 @@ function route() {
 }
 
 // dataURL returns where the data of a view come from. The overview needs the
-// state alone.
+// state alone, except during a search for a cluster.
 function dataURL({ view, id, filters }) {
   if (view === 'keys') return id ? `api/keys/${encodePath(id)}` : keysURL(filters);
-  return view === 'informers' ? 'api/informers' : '';
+  const { host, q } = filters;
+  if (view === 'informers')
+    return `api/informers${host ? `?${new URLSearchParams({ host })}` : ''}`;
+  return q ? `api/clusters?${new URLSearchParams({ q })}` : '';
 }
+
+const isOverview = at => at.view !== 'keys' && at.view !== 'informers';
+
+// pageOf is equal for addresses whose data may stand in for each other while they load.
+const pageOf = at => at.view + at.id + (at.filters.host || '');
 
 // response is the result of the last request: its page, its url, and data or an
 // error. After a failed refresh it has both, so that the old data stay visible.
@@ -100,7 +109,7 @@ async function load() {
       break;
     }
 
-    const next = { page: at.view + at.id, url };
+    const next = { page: pageOf(at), url };
     try {
       next.data = await getJSON(url);
     } catch (error) {
@@ -122,15 +131,17 @@ function content(at) {
   const { state } = live;
   const connecting = html`<p class="empty">${t('connecting')}</p>`;
   if (!state) return connecting;
-  if (!dataURL(at)) return overview(state, live.status === 'live', mayRequeue());
 
   // The last response may belong to the page that the reader has just left.
-  const { data, error } = response.page === at.view + at.id ? response : {};
+  const { data, error } = dataURL(at) && response.page === pageOf(at) ? response : {};
   if (error?.status === 404 && at.id) return noKeyView(at.id, error);
 
   const warning = error && refreshWarning(error, data?.time || state.time);
+  if (isOverview(at))
+    return overview(state, live.status === 'live', mayRequeue(), { data, warning });
   if (!data) return warning || connecting;
-  if (at.view === 'informers') return html`${warning}${informersView(data, state)}`;
+  if (at.view === 'informers')
+    return html`${warning}${informersView(data, state, at.filters.host)}`;
   if (at.id) return html`${warning}${keyView(data, mayRequeue())}`;
   return html`${warning}${keysView(response, at.filters, state, mayRequeue())}`;
 }
@@ -225,7 +236,7 @@ const isKeyList = at => at.view === 'keys' && !at.id;
 
 function pageTitle(at) {
   if (at.id) return title(at.id);
-  return dataURL(at) ? t(at.view) : '';
+  return isOverview(at) ? '' : t(at.view);
 }
 
 // connectionWarning says that the page is not current, or is empty. A page that
@@ -431,10 +442,11 @@ document.addEventListener('input', ({ target }) => {
   const { filter, pick } = target.dataset;
 
   if (filter) {
+    const at = route();
     history.replaceState(
       history.state,
       '',
-      link('keys', { ...firstPage(route().filters), [filter]: target.value }),
+      link(isOverview(at) ? '' : 'keys', { ...firstPage(at.filters), [filter]: target.value }),
     );
     load();
   }
@@ -490,7 +502,9 @@ function navigate(path) {
 }
 
 function focusSearch() {
-  if (!isKeyList(route())) navigate('keys');
+  const at = route();
+  const hasSearch = isKeyList(at) || (isOverview(at) && live.state?.clusters);
+  if (!hasSearch) navigate('keys');
   focusNext = '[type=search]';
   draw();
 }
@@ -512,7 +526,7 @@ addEventListener('hashchange', () => {
   enter();
 
   const at = route();
-  const isNewView = at.view !== shown.view || at.id !== shown.id;
+  const isNewView = pageOf(at) !== pageOf(shown);
   const isNewPage = isNewView || at.filters.after !== shown.filters.after;
   shown = at;
 

@@ -3,9 +3,22 @@
 
 import { html } from './html.js';
 import { number, t } from './text.js';
-import { age, cell, clock, link, rate, size, soft, stateLabel, tone, until } from './parts.js';
+import {
+  age,
+  cell,
+  clock,
+  link,
+  note,
+  rate,
+  size,
+  soft,
+  stateLabel,
+  tone,
+  until,
+} from './parts.js';
 
-export function informersView(data, state) {
+// With host, data has the informers of that cluster.
+export function informersView(data, state, host) {
   const controllers = new Set(state.controllers.map(c => c.name));
   const rank = i => ({ bad: 0, warn: 1 })[tone(i.state)] ?? 2;
   const sorted = [...data.informers].sort((a, b) => rank(a) - rank(b));
@@ -15,13 +28,18 @@ export function informersView(data, state) {
   const headers = html`<th>${t('state')}</th>${numberHeader('age')}<th>${t('informer')}</th>
     ${figures}<th>${t('users')}</th>`;
 
-  return html`<h1 class="hidden" tabindex="-1">${t('informers')}</h1>
+  const heading = host
+    ? html`<h1 tabindex="-1">${t('informersOf', { host })}</h1>`
+    : html`<h1 class="hidden" tabindex="-1">${t('informers')}</h1>`;
+  if (host && !sorted.length) return html`${heading}${note(t('noInformersOf'))}`;
+
+  return html`${heading}${!host && state.clusters > 0 && note(t('clusterSums'))}
     <table class="informers cards"><thead><tr>${headers}</tr></thead>
     <tbody>${sorted.map(i => row(i, data, controllers))}</tbody></table>`;
 }
 
 function row(i, data, controllers) {
-  const why = tone(i.state) && explain(i, data);
+  const why = tone(i.state) && (i.host ? explainSum(i) : explain(i, data));
   const isClusterWide = /^(all namespaces|cluster)$/.test(i.scope);
   // If a resource has several informers, their IDs already contain the scope.
   const showsScope = !isClusterWide && !i.id.includes(`(${i.scope}`);
@@ -81,6 +99,14 @@ function explain(i, data) {
   return html`<p>${sentences.filter(Boolean).map(sentence => [sentence, t('space')])}</p>
     ${i.reason?.message && html`<code>${i.reason.message}</code>`}
     ${i.state === 'forbidden' && rbacAdvice(i)}`;
+}
+
+// explainSum leads to a cluster in which an informer fails, because the consequences
+// differ from one cluster to the next.
+function explainSum({ host, failingClusters, clusters, reason }) {
+  const name = html`<a href="${link('informers', { host })}">${host}</a>`;
+  return html`<p>${t('worstCluster', { host: name, failing: failingClusters, all: clusters })}</p>
+    ${reason?.message && html`<code>${reason.message}</code>`}`;
 }
 
 function rbacAdvice(i) {

@@ -27,17 +27,20 @@ import {
   tone,
   truncate,
 } from './parts.js';
+import { clusters } from './clusters.js';
 import { isHeld, pausedLabel } from './hold.js';
 import { maxRequeued } from './keys.js';
 import { load } from './load.js';
 
-export function overview(state, isLive, mayRequeue) {
+// search has the state of a search for a cluster: see clusters.
+export function overview(state, isLive, mayRequeue, search) {
   const others = [...new Set(state.controllers.flatMap(c => c.others || []))];
   const replicas =
     others.length > 0 && note(t('othersWork', { others: list(others), o: others.length }));
 
   return html`<h1 class="hidden" tabindex="-1">${t('overview')}</h1>
     <section>${attention(state, isLive, mayRequeue)}${replicas}</section>
+    ${clusters(state, search)}
     <section><h2>${flowHeading(state)}</h2>${flow(state)}${limits(state)}</section>
     ${load(state)}
     ${moves(state)}
@@ -45,6 +48,8 @@ export function overview(state, isLive, mayRequeue) {
 }
 
 // ---- What needs attention
+
+const maxClusterLines = 5;
 
 function attention(state, isLive, mayRequeue) {
   const alerts = state.attention || [];
@@ -56,9 +61,18 @@ function attention(state, isLive, mayRequeue) {
     return alertView(alert, index, state, button);
   };
 
+  // A hundred failing clusters must not push the other problems off the screen.
+  const folded = alerts.filter(alert => alert.host).slice(maxClusterLines);
+  const isFolded = new Set(folded);
+  const shown = alerts.filter(alert => !isFolded.has(alert));
+
   const alertList = [
     html`<h2>${t('attention')} ${soft(alerts.length)}</h2>`,
-    html`<ul class="alerts">${alerts.map(item)}</ul>`,
+    html`<ul class="alerts">${shown.map(item)}</ul>`,
+    folded.length > 0 &&
+      html`<details class="more-clusters" data-key="more-clusters">
+        <summary>${t('moreClusters', { n: folded.length })}</summary>
+        <ul class="alerts">${folded.map(item)}</ul></details>`,
   ];
   const noticeList = html`<h2>${t('notices')}</h2><ul class="notices">${notices.map(item)}</ul>`;
   return html`${alerts.length > 0 && alertList} ${notices.length > 0 && noticeList}`;
@@ -69,7 +83,8 @@ const requeueButton = ({ failure, keys }) => html`<button data-do="requeueAll"
 
 function alertView(alert, index, state, button) {
   const { heading, why, to } = explain(alert, state);
-  const subject = alert.failure || alert.informer || alert.key || alert.controllers || index;
+  const subject =
+    alert.host || alert.failure || alert.informer || alert.key || alert.controllers || index;
 
   return html`<li data-key="${alert.code} ${alert.reason} ${subject}">
     <span class="${tone(alert.code)}">${icon(alert.code)}</span>
@@ -157,6 +172,8 @@ function explain(alert, state) {
   const keyPage = link(`keys/${alert.key}`);
   const informersPage = link('informers');
   const keysIn = state => link('keys', { state, controller: names[0] });
+
+  if (alert.host) return explainCluster(alert, affected, values);
 
   switch (code) {
     case 'abandoned':
@@ -255,6 +272,20 @@ function explain(alert, state) {
   }
 }
 
+// explainCluster is explain for the one line of a cluster whose informers fail.
+function explainCluster(alert, controllers, values) {
+  const { host, error } = alert;
+  const heading = t('informerIs', { ...values, informer: host });
+  const to = link('informers', { host });
+  if (!controllers.length && error) return { heading, why: truncate(error), to };
+
+  const effect = controllers.length
+    ? explainOutage(alert, controllers, values)
+    : displayName(alert.code);
+  const lease = alert.leases && t('andNoLeader', values);
+  return { heading, why: [t('clusterFails', values), effect, lease], to };
+}
+
 // alertValues returns the values for the placeholders in the texts of an alert.
 function alertValues(alert, controllers, state) {
   const { informer, moreInformers } = alert;
@@ -323,8 +354,9 @@ function stack(boxes, total, view) {
   return html`<div class="stack">${boxes}${more}</div>`;
 }
 
-function serverBox({ server, informers }) {
-  const address = server && html`<b>${server}</b><br>`;
+function serverBox({ server, clusters, informers }) {
+  const name = clusters ? t('nClusters', { n: clusters }) : server;
+  const address = name && html`<b>${name}</b><br>`;
   const events = informers.reduce((sum, i) => sum + (i.eventsPerSecond || 0), 0);
   const figure = informers.length ? rate(events) : '–';
   return html`<div class="api">${address}${figure} ${soft(t('eventsPerSecond'))}</div>`;
@@ -374,7 +406,9 @@ function informerBox(i, state) {
 
 function informerStatus(i, state) {
   if (tone(i.state)) {
-    const text = t('stateFor', { state: displayName(i.state), age: age(i.since, state) });
+    const text = i.failingClusters
+      ? t('failsInClusters', { failing: i.failingClusters, all: i.clusters })
+      : t('stateFor', { state: displayName(i.state), age: age(i.since, state) });
     return html`<span class="${tone(i.state)}">${text}</span>`;
   }
 
@@ -495,7 +529,7 @@ export function drawWires(state) {
   const fromServer = [...informers].map(([id, box]) => serverWire(byId.get(id), serverRight, box));
   const toControllers = state.controllers
     .filter(c => controllers.has(c.name))
-    .map(c => controllerWires(c, controllers.get(c.name), informers, byId));
+    .map(c => controllerWires(c, controllers.get(c.name), informers, byId, state));
   svg.innerHTML = html`${fromServer}${toControllers}`.text;
 }
 
@@ -515,9 +549,9 @@ function measureBoxes(kind, origin) {
   return boxes;
 }
 
-function wire(i, path) {
+function wire(i, path, isAffected = true) {
   const width = 1 + Math.log10(1 + (i.eventsPerSecond || 0)) * 1.2;
-  return html`<path class="${tone(i.state) && 'broken'}" stroke-width="${width}" d="${path}"/>`;
+  return html`<path class="${isAffected && tone(i.state) && 'broken'}" stroke-width="${width}" d="${path}"/>`;
 }
 
 function serverWire(i, serverRight, box) {
@@ -527,7 +561,10 @@ function serverWire(i, serverRight, box) {
     ${tone(i.state) && html`<path class="cross" d="M${middle - 4} ${y - 4}l8 8m0 -8l-8 8"/>`}`;
 }
 
-function controllerWires(c, to, informerBoxes, informersById) {
+function controllerWires(c, to, informerBoxes, informersById, state) {
+  // The failure of one cluster does not cut off the controllers of the others.
+  const isAffected = !c.host || state.attention.some(alert => alert.host === c.host);
+
   // The wires arrive in the order of their informers, so that they do not cross
   // each other.
   const sources = knownSources(c).filter(h => informerBoxes.has(h.informer));
@@ -545,7 +582,7 @@ function controllerWires(c, to, informerBoxes, informersById) {
     const count = t('pending', { n: pending });
     const labelY = endY + (startY < endY ? 14 : -9);
     const label = html`<text x="${to.left - 12}" y="${labelY}">${count}</text>`;
-    return html`${wire(informersById.get(informer), curve)} ${arrowhead} ${pending > 0 && label}`;
+    return html`${wire(informersById.get(informer), curve, isAffected)} ${arrowhead} ${pending > 0 && label}`;
   });
 }
 

@@ -780,11 +780,40 @@ const texts = {
     '在本程序的 {role} 中加入以下规则即可解决：',
   ],
 
+  // Several clusters
+  cluster: ['Cluster', '集群'],
+  clusters: ['Clusters', '集群'],
+  nClusters: ['{n} clusters', '{n} 个集群'],
+  clusterCount: ['{all} in all', '共 {all} 个'],
+  clustersInTrouble: ['{failing} of {all} in trouble', '共 {all} 个，{failing} 个有故障'],
+  moreClusters: ['{n} more {n:cluster is|clusters are} in trouble', '另有 {n} 个集群有故障'],
+  searchClusters: ['Search for a cluster’s address', '按地址搜索集群'],
+  noCluster: ['No cluster has this text in its address.', '没有地址匹配的集群。'],
+  moreClustersMatch: [
+    '{n} more {n:cluster matches|clusters match}. Type more of the address.',
+    '另有 {n} 个集群匹配，请输入更完整的地址。',
+  ],
+  clusterFails: ['{informer}: ', '{informer}：'],
+  failsInClusters: ['fails in {failing} of {all} clusters', '{all} 个集群中有 {failing} 个出错'],
+  worstCluster: [
+    'This informer fails in {failing} of {all} clusters, for example in {host}:',
+    '该 informer 在 {all} 个集群中有 {failing} 个出错，以 {host} 为例：',
+  ],
+  clusterSums: [
+    'These are the sums of all clusters. To see one cluster, search for it on the overview.',
+    '以下是所有集群的合计。要查看单个集群，请在概览页搜索。',
+  ],
+  informersOf: ['Informers of {host}', '{host} 的 informer'],
+  noInformersOf: [
+    'This cluster has no informers, or has been removed.',
+    '该集群没有 informer，或者已被移除。',
+  ],
+
   // Keyboard
   shortcuts: ['Keyboard', '键盘快捷键'],
   close: ['Close', '关闭'],
   useShortcuts: ['Use these keys', '启用这些快捷键'],
-  toSearch: ['search keys', '搜索 key'],
+  toSearch: ['search', '搜索'],
   toViews: ['overview, keys, informers', '概览、key、informer'],
   toMove: ['next and previous key', '下一个、上一个 key'],
   toRequeue: ['requeue', '重新入队'],

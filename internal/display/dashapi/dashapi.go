@@ -3,7 +3,8 @@
 //
 //	GET  api/state       Status, a few KiB whatever the number of keys
 //	GET  api/events      the same once a second, as server-sent events named "state"
-//	GET  api/informers   InformerList
+//	GET  api/informers   InformerList; with the parameter host, that of one cluster
+//	GET  api/clusters    ClusterList; the parameter q is text in a cluster's host
 //	GET  api/keys        KeyList
 //	GET  api/keys/ID     KeyDetails
 //	POST api/requeue     {"keys": ["ID"]} → Requeued
@@ -16,7 +17,8 @@
 // read-only, foreign-origin and bad-token.
 //
 // A key names the object that a controller reconciles, and a run is one
-// reconcile of a key.
+// reconcile of a key. A fleet is the clusters of a program that has several. Each
+// is known by its host, which is the address and path of its API server.
 //
 // api/keys takes these parameters:
 //
@@ -55,13 +57,16 @@ type Status struct {
 	Time    time.Time `json:"time"`    // when the document was built
 	Program string    `json:"program"` // the name of the observed program
 	Started time.Time `json:"started"` // when its dashboard was created
-	// Server is the version of the API server; "" if it is not known.
+	// Server is the version of the API server; "" if it is not known, and in a fleet.
 	Server string `json:"server,omitempty"`
+	// Clusters is the size of the fleet, or 0 if the program has only one cluster.
+	Clusters int `json:"clusters,omitempty"`
 	// Actions lists what the dashboard allows: "requeue" or nothing.
 	Actions []string `json:"actions"`
 
 	// Attention lists the problems, the worst first. The consequences of a listed
-	// problem get no entries of their own.
+	// problem get no entries of their own. In a fleet, the list begins with one entry
+	// for each cluster whose informers fail.
 	Attention []Attention `json:"attention"`
 	// Notices lists conditions that may be harmless, such as a backlog. A client
 	// should say that all is well only if both lists are empty.
@@ -157,12 +162,17 @@ type Attention struct {
 	//   - old-keys, if the states of a controller's keys are those at Since
 	Code string `json:"code"`
 
+	// Host is set in a fleet, if informers fail. The entry then stands for all failing
+	// informers of that cluster, and has the problem that most of them have.
+	Host string `json:"host,omitempty"`
+
 	// Unobserved lists some of the controllers for the code "unobserved", those
 	// with the most failures first. Keys then counts all of them.
 	Unobserved []Unobserved `json:"unobserved,omitempty"`
 
 	// Informer is the first one with the problem. MoreInformers counts the
-	// others that cannot reach the server for the same reason.
+	// others that cannot reach the server for the same reason, or all other failing
+	// ones of the Host.
 	Informer      string   `json:"informer,omitempty"`
 	MoreInformers int      `json:"moreInformers,omitempty"`
 	Controllers   []string `json:"controllers,omitempty"`
@@ -223,7 +233,8 @@ type Unobserved struct {
 	Failures int    `json:"failures"`
 }
 
-// Informer is the state of an informer.
+// Informer is the state of an informer. If several have the same Resource, Version,
+// Scope and Content, it has their sums, and the state of the one that is worst off.
 type Informer struct {
 	// ID is the resource as kubectl names it, such as "deployments.apps". The
 	// Scope is appended if several informers have the same resource, and the
@@ -232,13 +243,21 @@ type Informer struct {
 	Resource string `json:"resource"`
 	// Scope says which objects are cached. It is "all namespaces", "namespace
 	// NAME", "cluster" or the description of a changing set of namespaces,
-	// followed by any selectors.
+	// followed by any selectors. In the sums of a fleet, it is "selected" for any
+	// informer that has a namespace or a selector.
 	Scope string `json:"scope"`
 	// Content says how much of each object is cached: "view TYPE" (only the
 	// fields of that Go struct), "metadata only" or "identity only". It is empty
 	// for whole objects.
 	Content string `json:"content,omitempty"`
 	Version string `json:"version"`
+
+	// These are set in the sums of a fleet. Clusters counts the clusters that have the
+	// informer, and FailingClusters those in which it fails. Host names the one whose
+	// problem is shown.
+	Clusters        int    `json:"clusters,omitempty"`
+	FailingClusters int    `json:"failingClusters,omitempty"`
+	Host            string `json:"host,omitempty"`
 
 	// State is watching, listing, stopped, or optional (the server lacks the
 	// kind, and the program allows that). Otherwise it names a problem:
@@ -306,6 +325,8 @@ type Handler struct {
 // Controller is the state of a controller.
 type Controller struct {
 	Name string `json:"name"`
+	// Host names its cluster. It is set only in a fleet.
+	Host string `json:"host,omitempty"`
 	// Kind is the resource whose keys are run: "deployments.apps".
 	Kind string `json:"kind"`
 	// ObjectKind is the kind of its objects: "Deployment".
@@ -446,6 +467,27 @@ type History struct {
 type InformerList struct {
 	Time      time.Time  `json:"time"`
 	Informers []Informer `json:"informers"`
+}
+
+// ClusterList is the document of /api/clusters.
+type ClusterList struct {
+	Time time.Time `json:"time"`
+	// Matched counts the clusters that match the search. Clusters has the first ten
+	// of them: an exact match, then those that fail, and then the others by host.
+	Matched  int       `json:"matched"`
+	Clusters []Cluster `json:"clusters"`
+}
+
+// Cluster sums up the informers of one cluster.
+type Cluster struct {
+	Host string `json:"host"`
+	// State and Since are those of the informer that is worst off. Without any
+	// informer, State is "idle".
+	State     string    `json:"state"`
+	Since     time.Time `json:"since,omitzero"`
+	Informers int       `json:"informers"`
+	Objects   int       `json:"objects"`
+	Bytes     int       `json:"bytes"`
 }
 
 // Requeued is the answer to /api/requeue.
