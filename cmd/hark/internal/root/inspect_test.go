@@ -39,6 +39,7 @@ import (
 // shownKeys is a controller with fixed keys.
 type shownKeys struct {
 	name      string
+	host      string
 	keys      []telemetry.KeyStatus
 	leases    []membership.LeaseStatus
 	informers []telemetry.Informer
@@ -47,6 +48,7 @@ type shownKeys struct {
 func (c shownKeys) Status() telemetry.Status {
 	return telemetry.Status{
 		Name:      cmp.Or(c.name, "rollout"),
+		Host:      c.host,
 		Synced:    true,
 		Workers:   2,
 		Informers: c.informers,
@@ -641,6 +643,40 @@ func TestInspect_numbersTriesAsRunDoes(t *testing.T) {
 func (l *live) dashAddress() string {
 	l.says("dashboard: http://")
 	return regexp.MustCompile(`http://\S+`).FindString(l.err.String())
+}
+
+func TestInspect_leadsWithTheClustersInTrouble(t *testing.T) {
+	board := dash.New(dash.Options{})
+	for _, host := range []string{"east:6443", "north:6443", "west:6443/k8s"} {
+		status := reflector.Status{Phase: reflector.PhaseWatching, Synced: true}
+		if host != "north:6443" {
+			status.Stale = true
+			status.Reason = &watcherr.Error{Type: watcherr.Unavailable, Code: 503, Message: "no etcd"}
+		}
+
+		cluster := shownKeys{name: host[:4], host: host}
+		for _, resource := range []string{"pods", "secrets"} {
+			kind := kube.Kind{GVR: corev1.SchemeGroupVersion.WithResource(resource)}
+			cluster.informers = append(cluster.informers,
+				telemetry.Informer{Kind: kind, Reflector: status, Objects: 10})
+		}
+		board.Attach(cluster)
+	}
+	server := httptest.NewServer(board)
+	defer server.Close()
+
+	for lang, want := range map[string][]string{
+		"en": {
+			"3 clusters", "! cluster east:6443, pods and 1 more: .*no etcd",
+			"! cluster west:6443/k8s, pods and 1 more: .*no etcd", "pods +fails in 2/3 clusters .* 30 ",
+		},
+		"zh": {"3 个集群", "! 集群 east:6443 的 pods", "! 集群 west:6443/k8s 的 pods", "2/3 个集群出错"},
+	} {
+		got := run(t.Context(), nil, "hark", "inspect", "--lang", lang, server.URL)
+		if inOrder(got.out, want) != "" || strings.Count(got.out, "! ") != 2 {
+			t.Errorf("want two problems, and %q in\n%s", want, got)
+		}
+	}
 }
 
 func TestInspect_saysWhyKeysWait(t *testing.T) {

@@ -193,6 +193,10 @@ var (
 		"{problem}；未发现 Lease {leases} 的 leader")
 	DashMoreInformers = message("{informer} and {count} more", "{informer} 及另外 {count} 个")
 
+	DashClusters          = message("{count} clusters", "{count} 个集群")
+	DashInformerOfCluster = message("cluster {host}, {informer}", "集群 {host} 的 {informer}")
+	DashFailsInClusters   = message("fails in {failing}/{all} clusters", "{failing}/{all} 个集群出错")
+
 	DashQueueRates = message(
 		"{come} keys/s are added and {done} keys/s are finished",
 		"每秒新增 {come} 个 key，处理完 {done} 个")

@@ -36,12 +36,15 @@ func formatOverview(env *cmdutil.Env, status *dashapi.Status, failing []dashapi.
 }
 
 // formatTitle returns the first line: the program, its uptime, the version of
-// the API server, and the time.
+// the API server or the number of clusters, and the time.
 func formatTitle(env *cmdutil.Env, status *dashapi.Status) string {
 	uptime := formatAge(status.Started, status.Time)
 	head := []string{status.Program, env.Say(text.DashUptime, "age", uptime)}
 	if status.Server != "" {
 		head = append(head, env.Say(text.DashServerVersion, "version", status.Server))
+	}
+	if status.Clusters > 0 {
+		head = append(head, env.Say(text.DashClusters, "count", fmt.Sprint(status.Clusters)))
 	}
 	head = append(head, formatClock(status.Time))
 	return strings.Join(head, "  ")
@@ -93,9 +96,15 @@ func formatInformers(env *cmdutil.Env, status *dashapi.Status) []string {
 			name += " (" + informer.Content + ")"
 		}
 
+		state := describeInformerState(env, informer.State, informer.Stale)
+		if informer.FailingClusters > 0 {
+			state = env.Say(text.DashFailsInClusters,
+				"failing", fmt.Sprint(informer.FailingClusters), "all", fmt.Sprint(informer.Clusters))
+		}
+
 		rows = append(rows, []string{
 			name,
-			describeInformerState(env, informer.State, informer.Stale),
+			state,
 			formatAge(informer.Since, status.Time),
 			fmt.Sprint(informer.Objects),
 			formatBytes(informer.Bytes),

@@ -161,6 +161,10 @@ func describeProblem(env *cmdutil.Env, a *dashapi.Attention) string {
 			"informer", informer, "count", fmt.Sprint(a.MoreInformers))
 	}
 
+	if a.Host != "" {
+		informer = env.Say(text.DashInformerOfCluster, "host", a.Host, "informer", informer)
+	}
+
 	// For a failing informer that affects no controller, its state says it all.
 	_, hasHeadline := headlines[a.Code]
 	isInformerState := !hasHeadline
