@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/dropin"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer/reflector"
+	"github.com/gocampus/hark/internal/support/chans"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/kube"
 	"github.com/gocampus/hark/watch"
@@ -34,7 +35,12 @@ type observedCache struct {
 
 // Status implements telemetry.Controller.
 func (o observedCache) Status() telemetry.Status {
-	s := telemetry.Status{Name: "cache", InformersOnly: true, Informers: o.cache.describeInformers()}
+	s := telemetry.Status{
+		Name:          "cache",
+		Host:          o.cache.host,
+		InformersOnly: true,
+		Informers:     o.cache.describeInformers(),
+	}
 	switch {
 	case slices.ContainsFunc(s.Informers, isUnsynced):
 		// This comes first, because a manager joins the election only after its
@@ -46,7 +52,13 @@ func (o observedCache) Status() telemetry.Status {
 		s.Synced = true
 	}
 
-	s.Unobserved = o.unwrappedControllers()
+	// The answer is the same for all caches, so one gives it for as long as it runs.
+	// Only the manager's observers show it.
+	first := o.settings.cache.Load()
+	isSpokenFor := first != o.cache && !chans.IsClosed(first.stopping)
+	if len(o.settings.observers) > 0 && !isSpokenFor {
+		s.Unobserved = o.unwrappedControllers()
+	}
 	return s
 }
 

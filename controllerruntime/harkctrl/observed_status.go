@@ -55,6 +55,7 @@ func (o *observedController) Status() telemetry.Status {
 	detected := o.detector.Stats()
 	s := telemetry.Status{
 		Name:         o.wrapper.options.Name,
+		Host:         o.settings.cache.Load().host,
 		Kind:         *o.kind(),
 		Stopping:     chans.IsClosed(o.wrapper.stopped),
 		ForeignQueue: true, // controller-runtime fills the queue and runs the workers

@@ -66,6 +66,7 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 		chromedp.Env("FONTCONFIG_FILE="+filepath.Join(dir, "fonts.conf")),
 		chromedp.NoSandbox, // root cannot use the sandbox
 		chromedp.Flag("lang", "en-US"),
+		chromedp.Flag("disable-component-update", true), // the tests need no network
 	)
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, _ = chromedp.NewContext(ctx)

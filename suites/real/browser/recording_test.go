@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/gocampus/hark/observe/dash"
 )
 
@@ -155,31 +157,34 @@ const rules = "../../../observe/metrics/alerts.yaml"
 // series of a pod that has stopped stay stale.
 func (s series) scrape(t *testing.T, o *operator, index int) {
 	for _, p := range o.runningPods() {
-		if p.exit.Load() != nil {
-			continue
+		if p.exit.Load() == nil {
+			s.add(t, p.registry, p.name, index)
 		}
+	}
+}
 
-		families, err := p.registry.Gather()
-		if err != nil {
-			t.Error(err)
-		}
-		for _, family := range families {
-			for _, m := range family.Metric {
-				if m.Histogram != nil {
-					continue
-				}
-
-				name := fmt.Sprintf(`%s{job="operator",instance=%q`, family.GetName(), p.name)
-				for _, label := range m.Label {
-					name += fmt.Sprintf(",%s=%q", label.GetName(), label.GetValue())
-				}
-				name += "}"
-
-				if s[name] == nil {
-					s[name] = slices.Repeat([]string{"stale"}, scrapes)
-				}
-				s[name][index] = fmt.Sprintf("%f", m.GetGauge().GetValue()+m.GetCounter().GetValue())
+// add stores the metrics of one instance as the sample at index.
+func (s series) add(t *testing.T, registry prometheus.Gatherer, instance string, index int) {
+	families, err := registry.Gather()
+	if err != nil {
+		t.Error(err)
+	}
+	for _, family := range families {
+		for _, m := range family.Metric {
+			if m.Histogram != nil {
+				continue
 			}
+
+			name := fmt.Sprintf(`%s{job="operator",instance=%q`, family.GetName(), instance)
+			for _, label := range m.Label {
+				name += fmt.Sprintf(",%s=%q", label.GetName(), label.GetValue())
+			}
+			name += "}"
+
+			if s[name] == nil {
+				s[name] = slices.Repeat([]string{"stale"}, scrapes)
+			}
+			s[name][index] = fmt.Sprintf("%f", m.GetGauge().GetValue()+m.GetCounter().GetValue())
 		}
 	}
 }
@@ -193,29 +198,33 @@ func (s series) check(t *testing.T, firing []string) {
 // query compares the alerts that an expression returns some time after the
 // trouble has begun, which was one interval before the first scrape.
 func (s series) query(t *testing.T, alerts string, after time.Duration, firing []string) {
+	want := []object{}
+	for _, alert := range firing {
+		want = append(want, object{"labels": fmt.Sprintf("{alertname=%q}", alert), "value": 1})
+	}
+	s.test(t, "promql_expr_test", object{
+		"expr":      "count by (alertname) (" + alerts + ")",
+		"eval_time": fmt.Sprint((after - scrapeInterval).Seconds(), "s"), "exp_samples": want,
+	})
+}
+
+// test lets promtool run one test of a type with the shipped rules.
+func (s series) test(t *testing.T, testType string, test object) {
 	program, err := exec.LookPath("promtool")
 	if err != nil {
 		need(t, "promtool is missing; it comes with Prometheus")
 	}
 
-	input, want := []object{}, []object{}
+	input := []object{}
 	for name, values := range s {
 		input = append(input, object{"series": name, "values": strings.Join(values, " ")})
 	}
-	for _, alert := range firing {
-		want = append(want, object{"labels": fmt.Sprintf("{alertname=%q}", alert), "value": 1})
-	}
 
 	rulesPath, _ := filepath.Abs(rules)
-	query := object{
-		"expr":      "count by (alertname) (" + alerts + ")",
-		"eval_time": fmt.Sprint((after - scrapeInterval).Seconds(), "s"), "exp_samples": want,
-	}
 	document, _ := json.Marshal(object{
 		"rule_files": []string{rulesPath}, "evaluation_interval": scrapeInterval.String(),
 		"tests": []object{{
-			"interval": scrapeInterval.String(), "input_series": input,
-			"promql_expr_test": []object{query},
+			"interval": scrapeInterval.String(), "input_series": input, testType: []object{test},
 		}},
 	})
 
