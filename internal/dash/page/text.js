@@ -813,7 +813,7 @@ const texts = {
   shortcuts: ['Keyboard', '键盘快捷键'],
   close: ['Close', '关闭'],
   useShortcuts: ['Use these keys', '启用这些快捷键'],
-  toSearch: ['search', '搜索'],
+  toSearch: ['search keys', '搜索 key'],
   toViews: ['overview, keys, informers', '概览、key、informer'],
   toMove: ['next and previous key', '下一个、上一个 key'],
   toRequeue: ['requeue', '重新入队'],
