@@ -19,4 +19,14 @@
 //
 // indexer.go and read.go serve the reads. If the program asks for it, writes.go
 // lets them see what the process has just written (read-your-writes).
+//
+// Two terms describe how a response is read:
+//
+//   - A ListerWatcher is direct if it returns the server's objects as they are,
+//     as a generated client does: see [Direct].
+//   - The HTTP transport lends the body of a response when it hands that to the
+//     informer instead of to client-go, so that the informer can decode one object
+//     at a time: see [LendBodies]. That is possible only for a direct ListerWatcher.
+//
+// Package wire defines the terms payload and pin.
 package dropin

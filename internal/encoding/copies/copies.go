@@ -117,7 +117,7 @@ func (c *Cache) decodeCustom(
 	pointerType reflect.Type, kind kube.Kind, object *wire.Object,
 ) (any, error) {
 	// The table identifies an object by its address. A wire reader reuses one
-	// address for all the objects that it lends, so these must be copied first.
+	// address for all the objects that it returns, so these must be copied first.
 	// For a stored object, Clone returns the object itself.
 	object = object.Clone()
 	c.once.Do(c.makeTable)

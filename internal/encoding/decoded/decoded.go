@@ -6,7 +6,7 @@
 // the same value. Reconcile then calls Read with ReadWrite, and takes that
 // value as its own. The pod is decoded once instead of three times.
 //
-// See contributing/decisions/0010-shared-decode.md.
+// See contributing/decisions/0010-shared-decode.md. Package wire defines the term pin.
 package decoded
 
 import (
@@ -97,7 +97,7 @@ func (c *Cache) Share[T any](kind kube.Kind, object *wire.Object) (*T, error) {
 		return nil, errNoObject
 	}
 
-	// As in Read, a view is already decoded, and a lent object must be cloned.
+	// As in Read, a view is already decoded, and a borrowed object must be cloned.
 	if kept := view.Kept[T](object); kept != nil {
 		return kept, nil
 	}
@@ -119,7 +119,7 @@ func (c *Cache) Borrow[T any](kind kube.Kind, object *wire.Object, read func(*T)
 		return errNoObject
 	}
 
-	// As in Read, a view is already decoded, and a lent object must be cloned.
+	// As in Read, a view is already decoded, and a borrowed object must be cloned.
 	if kept := view.Kept[T](object); kept != nil {
 		return read(kept)
 	}

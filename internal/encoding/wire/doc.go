@@ -26,6 +26,14 @@
 //   - Two scanners read the metadata of an object (json.go, protobuf.go).
 //   - Compactor and Mask reduce an Object for storage (compactor.go, mask.go).
 //
+// Two terms concern large objects:
+//
+//   - A payload is an object that consists mostly of its user's data, as a ConfigMap
+//     with a long file does. Unlike a pod, it is either nearly a copy of another
+//     object, or has almost nothing in common with any.
+//   - To pin a text is to store it as the uncompressed strings of its decoded value,
+//     while that value stays in memory anyway. To unpin it is to compact it again.
+//
 // See https://kubernetes.io/docs/reference/using-api/api-concepts/, and
 // generated.proto in k8s.io/apimachinery/pkg/runtime and
 // k8s.io/apimachinery/pkg/apis/meta/v1.
