@@ -95,7 +95,7 @@ func (h *heat) noteKeptRead(listLength int) {
 func (v *Values) PassOn(old, next *wire.Object) {
 	// The old version may stay in memory, because other objects are stored as
 	// patches of it. Its decoded value must not stay with it.
-	inherited, wasHot, wasPinned := v.stopKeeping(old)
+	inherited, wasHot := v.stopKeeping(old)
 	if !wasHot {
 		return
 	}
@@ -103,30 +103,26 @@ func (v *Values) PassOn(old, next *wire.Object) {
 	s := v.lockOrAddSlot(next)
 	s.keep(v.valueIn(s))
 	s.heat = inherited
-	isPinned := s.hasPinned
 	v.unlockAndRegister(s)
-
-	// A pinned text does not need its earlier version, so that is about to be freed, and is
-	// not worth compacting again.
-	if wasPinned && !isPinned {
-		old.UnpinText()
-	}
 }
 
 // stopKeeping lets go of an object's value. It returns the object's heat, and whether the
-// value was kept. If its bytes were pinned, the caller takes over that pin.
-func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot, wasPinned bool) {
+// value was kept.
+//
+// A pinned text stays pinned until the next sweep, for which the slot is registered. Most
+// replaced versions have been freed by then, and need not be compacted again.
+func (v *Values) stopKeeping(object *wire.Object) (h heat, wasHot bool) {
 	s := v.lockSlot(object)
 	if s == nil {
-		return heat{}, false, false
+		return heat{}, false
 	}
 	defer s.mu.Unlock()
 
-	h, wasHot, wasPinned = s.heat, s.kept != nil, s.hasPinned
+	h = s.heat
+	wasHot = s.kept != nil
 	s.kept = nil
-	s.hasPinned = false
 	s.heat = heat{}
-	return h, wasHot, wasPinned
+	return h, wasHot
 }
 
 // unlockAndRegister unlocks a slot. If that keeps its value or has heat, it makes sure that

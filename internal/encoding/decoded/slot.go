@@ -29,7 +29,8 @@ type slotState struct {
 	kept any
 	heat heat
 
-	// hasPinned is set if the strings of kept serve as the object's stored form.
+	// hasPinned is set if the strings of kept, or of an earlier value of kept, serve as the
+	// object's stored form. The slot is then registered, so that a sweep ends this.
 	hasPinned bool
 
 	// isRegistered is set while the owner's next sweep will visit the slot. That is

@@ -3,6 +3,7 @@ package decoded
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/gocampus/hark/internal/encoding/codec"
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
@@ -82,6 +84,32 @@ func TestRead_holdsTheTextOfAHotObjectOnlyOnce(t *testing.T) {
 			runtime.KeepAlive(stored)
 		})
 	}
+}
+
+// A replaced version stays in memory for as long as it is the base of another object.
+func TestPassOn_compactsAReplacedTextAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stored := storedTexts(t, 2)
+		old, next := stored[0], stored[1]
+		isCompact := func(o *wire.Object) bool { return o.StoredSize() < o.Size()*3/4 }
+
+		values := NewValues(reflect.TypeFor[*corev1.ConfigMap]())
+		decode := func(o *wire.Object) (any, error) { return codec.As[corev1.ConfigMap](o) }
+		for range 2 {
+			must.Get(values.Read(old, longList, decode))
+		}
+		value := must.Get(values.Share(next, decode))
+		values.PassOn(old, next)
+		runtime.KeepAlive(value)
+		if isCompact(next) {
+			t.Fatal("the new version is not pinned")
+		}
+
+		time.Sleep(sweepInterval + time.Second)
+		if !isCompact(old) {
+			t.Errorf("the replaced version takes %d of its %d bytes", old.StoredSize(), old.Size())
+		}
+	})
 }
 
 // The decoded value has copies of short strings, so a wire.Text would hold them a second time.
