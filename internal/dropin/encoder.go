@@ -216,6 +216,14 @@ func (i *SharedIndexInformer) wireFormOf(value any, received receivedObject) *wi
 	if encoded == nil || reflect.TypeOf(value) != e.valueType {
 		return nil
 	}
+
+	// Decoding gives metadata its kind, which Matches does not expect. So it would accept
+	// only a value whose kind the transform has removed.
+	addsKind := e.metadataKind != nil && !e.metadataKind.Empty()
+	if addsKind && i.transformEffect == mayChangeAnything {
+		return nil
+	}
+
 	if received.hasManagedFields && value.(metav1.Object).GetManagedFields() == nil {
 		encoded = e.cutter.Cut(encoded)
 	}

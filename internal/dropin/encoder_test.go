@@ -48,3 +48,24 @@ func TestEncoder_keepsNoContentForAnInformerOfMetadata(t *testing.T) {
 		}
 	}
 }
+
+func TestEncoder_keepsTheKindThatATransformGivesToMetadata(t *testing.T) {
+	secrets := kube.Kind{GVK: corev1.SchemeGroupVersion.WithKind("Secret")}
+	sent := &metav1.PartialObjectMetadata{Name: "a", ResourceVersion: "1"}
+
+	for _, want := range []metav1.TypeMeta{{}, {Kind: "Secret"}, {APIVersion: "v1", Kind: "Secret"}} {
+		i := New(Direct{Kind: secrets}, &metav1.PartialObjectMetadata{}, 0, nil)
+		err := i.SetTransform(func(object any) (any, error) {
+			object.(*metav1.PartialObjectMetadata).TypeMeta = want
+			return object, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		stored := must.Get(i.toStored(i.source.decode(wiretest.Encode(t, wire.Protobuf, sent))))
+		if got := i.encoder.valueOf(stored).(*metav1.PartialObjectMetadata).TypeMeta; got != want {
+			t.Errorf("the transform has set %+v, but the stored object has %+v", want, got)
+		}
+	}
+}
