@@ -342,3 +342,27 @@ func TestListerWatcher_failsItsListWithAnObjectThatHasNoMetadata(t *testing.T) {
 		contract.Expect(w, "true [a=1]", w.Informer.HasSynced(), w.Cached())
 	})
 }
+
+// An aggregated API may list one name twice, as OLM does with its PackageManifests.
+func TestListerWatcher_mayListOneNameTwice(t *testing.T) {
+	contract.OnBoth(t, contract.Fakes[:1], func(w *contract.World) {
+		mayList := make(chan struct{})
+		runInformer(w, &cache.ListWatch{
+			ListWithContextFunc: func(context.Context, metav1.ListOptions) (runtime.Object, error) {
+				<-mayList
+				return &corev1.ConfigMapList{
+					Items: []corev1.ConfigMap{*contract.Object("a=1"), *contract.Object("a=2")},
+				}, nil
+			},
+			WatchFuncWithContext: func(context.Context, metav1.ListOptions) (watch.Interface, error) {
+				return watch.NewRaceFreeFake(), nil
+			},
+		}, &corev1.ConfigMap{})
+
+		events := w.Handle()
+		close(mayList)
+		synctest.Wait()
+		contract.Expect(w, w.Differs("repeated-name", "[initial:a=1 initial:a=2]", "[initial:a=2]"), events.Take())
+		contract.Expect(w, "[a=2]", w.Cached())
+	})
+}
