@@ -66,12 +66,12 @@ func TestAll_measuresEveryRow(t *testing.T) {
 	// The order has its own test. Kubernetes' controllers take too long to build
 	// for each change, so `make controllers` covers them.
 	scale := rows.Scale{
-		Pods: 1000, Idle: time.Millisecond, Resync: time.Second, Steady: time.Second / 2,
+		Pods: 1000, Clusters: 2, Idle: time.Millisecond, Resync: time.Second, Steady: time.Second / 2,
 	}
 	groups := slices.DeleteFunc(rows.Groups(scale), func(g rows.Group) bool {
 		return g.Name == "order" || g.Name == "dropin-kubernetes"
 	})
-	measure(t, groups, 167)
+	measure(t, groups, 180)
 }
 
 // These rows are measured in virtual time, so their ratios do not depend on the

@@ -43,7 +43,7 @@ func parse(args []string) (*options, error) {
 	clientGo := flags.String("client-go", "",
 		"run the programs on client-go with this `executable`: the benchmark, built with another client-go")
 	profiles := flags.String("profiles", "",
-		"write CPU profiles into this directory")
+		"write CPU profiles into this directory, and for a fleet also those of heap and goroutines")
 	timelines := flags.String("timelines", "",
 		"write the memory over time of the group \"large\" into this directory")
 	doc := flags.String("doc", "",

@@ -24,6 +24,13 @@ type Script struct {
 	Set   input.Set
 	Steps []Step
 
+	// Fleet, if it has clusters, takes the place of Set and Steps. See ConfigOf.
+	Fleet input.Fleet
+
+	// isInFleet is set for one kind of a fleet's cluster. Two habits of kube-apiserver matter
+	// only there. It sends each watch a bookmark once a minute. And it writes the events of a
+	// list one by one, which keeps the client's buffer for HTTP/2 frames small.
+	isInFleet bool
 	// HasOrdinaryList makes the server offer its first objects without streaming too.
 	HasOrdinaryList bool
 	// IsUncompressed makes it send streaming lists without gzip.
@@ -68,6 +75,9 @@ type stage struct {
 	// events has the events of a step that is not missed. Their versions are
 	// consecutive, and end with version.
 	events [][]byte
+	// bookmark is what an idle watch gets, and listBookmark is the same for one that began
+	// as a streaming list. They are nil outside of a fleet.
+	bookmark, listBookmark []byte
 }
 
 const (
@@ -83,6 +93,11 @@ func newServer(script Script) (*server, error) {
 	}
 
 	s := &server{kind: script.Set.Kind, isUncompressed: script.IsUncompressed, isMetadataOnly: script.IsMetadataOnly}
+	s.eventsPerFlush = eventsPerFlush
+	if script.isInFleet {
+		s.eventsPerFlush = 1
+	}
+
 	version := firstVersion
 	encodeNext := func(o client.Object) []byte {
 		version++
@@ -96,6 +111,11 @@ func newServer(script Script) (*server, error) {
 		s.last = watch.Key(client.ObjectKeyFromObject(o))
 	}
 	s.stages = []stage{{version: version, list: s.encodeList(current, version)}}
+	if script.isInFleet {
+		first := &s.stages[0]
+		first.bookmark = s.bookmark(version, nil)
+		first.listBookmark = s.newCompressor()(first.bookmark)
+	}
 	if script.HasOrdinaryList {
 		s.ordinaryList = s.encodeOrdinaryList(current, version)
 	}
@@ -128,12 +148,12 @@ func newServer(script Script) (*server, error) {
 	return s, nil
 }
 
-// encodeList returns the flushes of a streaming list. Like kube-apiserver, it
-// compresses each as a complete gzip stream of its own (a "member"). A client
-// reads the concatenated members as one stream.
-func (s *server) encodeList(objects [][]byte, version int) (flushes [][]byte) {
+// newCompressor returns a function that encodes one flush of a streaming list. Like
+// kube-apiserver, it compresses each as a complete gzip stream of its own (a "member").
+// A client reads the concatenated members as one stream.
+func (s *server) newCompressor() func(events []byte) []byte {
 	zip := must.Get(gzip.NewWriterLevel(nil, gzip.BestSpeed))
-	compress := func(events []byte) []byte {
+	return func(events []byte) []byte {
 		if s.isUncompressed {
 			return bytes.Clone(events)
 		}
@@ -145,16 +165,20 @@ func (s *server) encodeList(objects [][]byte, version int) (flushes [][]byte) {
 		utilruntime.Must(zip.Close())
 		return member.Bytes()
 	}
+}
 
+// encodeList returns the flushes of a streaming list.
+func (s *server) encodeList(objects [][]byte, version int) (flushes [][]byte) {
+	compress := s.newCompressor()
 	var events []byte
-	for chunk := range slices.Chunk(objects, eventsPerFlush) {
+	for chunk := range slices.Chunk(objects, s.eventsPerFlush) {
 		events = events[:0]
 		for _, object := range chunk {
 			events = append(events, s.encodeWatchEvent("ADDED", object)...)
 		}
 		flushes = append(flushes, compress(events))
 	}
-	return append(flushes, compress(s.bookmark(version)))
+	return append(flushes, compress(s.bookmark(version, endsInitialEvents)))
 }
 
 // encodeOrdinaryList returns the compressed response to a list of a built-in kind. It

@@ -42,15 +42,11 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	if err := json.Unmarshal([]byte(argument), &script); err != nil {
 		return fmt.Errorf("apiserver: script: %w", err)
 	}
-	s, err := newServer(script)
+	routes, last, err := routesFor(script)
 	if err != nil {
 		return err
 	}
 	debug.FreeOSMemory() // the measured programs may need it
-
-	routes := http.NewServeMux()
-	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, s.kind) })
-	routes.HandleFunc(pathOf(s.kind), s.serve)
 
 	httpServer := httptest.NewUnstartedServer(routes)
 	httpServer.EnableHTTP2 = true
@@ -58,12 +54,29 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	defer httpServer.Close()
 	defer httpServer.CloseClientConnections() // or Close would wait for the watches
 
-	endpoint := Endpoint{Kubeconfig: kubeconfigFor(httpServer), Last: s.last}
+	endpoint := Endpoint{Kubeconfig: kubeconfigFor(httpServer), Last: last}
 	if err := json.NewEncoder(out).Encode(endpoint); err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, in)
 	return err
+}
+
+// routesFor returns the routes for a script, and Endpoint.Last.
+func routesFor(script Script) (_ http.Handler, last watch.Key, _ error) {
+	if script.Fleet.Clusters > 0 {
+		routes, err := fleetRoutes(script)
+		return routes, last, err
+	}
+
+	s, err := newServer(script)
+	if err != nil {
+		return nil, last, err
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { discover(w, r, s.kind) })
+	routes.HandleFunc(pathOf(s.kind), s.serve)
+	return routes, s.last, nil
 }
 
 // kubeconfigFor returns a kubeconfig for a running server. It has no user,
@@ -87,6 +100,7 @@ type server struct {
 	ordinaryList   []byte // nil without Script.HasOrdinaryList
 	isUncompressed bool   // see Script
 	isMetadataOnly bool   // see Script
+	eventsPerFlush int    // of a streaming list
 }
 
 // pathOf returns the path of all objects of a kind.
@@ -175,8 +189,10 @@ func (s *server) serveWatch(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Encoding", "gzip")
 		}
 		send(ctx, w, stage.list, math.Inf(1))
+		idle(ctx, w, stage.listBookmark)
 	case !isList && unseen <= len(stage.events):
 		send(ctx, w, stage.events[len(stage.events)-unseen:], cursor.Rate)
+		idle(ctx, w, stage.bookmark)
 	default:
 		refuse(w, r)
 	}
@@ -188,8 +204,7 @@ func refuse(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNotImplemented)
 }
 
-// send flushes each part of a response, at rate parts a second, and then waits
-// for the end of ctx.
+// send flushes each part of a response, at rate parts a second.
 func send(ctx context.Context, w http.ResponseWriter, parts [][]byte, rate float64) {
 	w.(http.Flusher).Flush()
 
@@ -203,7 +218,24 @@ func send(ctx context.Context, w http.ResponseWriter, parts [][]byte, rate float
 		_, _ = w.Write(part) // the client reports a broken response
 		w.(http.Flusher).Flush()
 	}
-	<-ctx.Done()
+}
+
+// idle waits for the end of ctx. Unless bookmark is nil, it sends that once a minute, as
+// kube-apiserver does.
+func idle(ctx context.Context, w http.ResponseWriter, bookmark []byte) {
+	var due <-chan time.Time
+	if bookmark != nil {
+		due = time.Tick(time.Minute)
+	}
+
+	for {
+		select {
+		case <-due:
+			send(ctx, w, [][]byte{bookmark}, math.Inf(1))
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // encodeWatchEvent returns an event as it appears in the response: a line of
@@ -234,12 +266,12 @@ func envelope(kind schema.GroupVersionKind, raw []byte) []byte {
 	return append([]byte("k8s\x00"), must.Get((&runtime.Unknown{TypeMeta: named, Raw: raw}).Marshal())...)
 }
 
-// bookmark returns the bookmark that ends the initial events.
-func (s *server) bookmark(version int) []byte {
-	object := metav1.PartialObjectMetadata{
-		ResourceVersion: strconv.Itoa(version),
-		Annotations:     map[string]string{metav1.InitialEventsAnnotationKey: "true"},
-	}
+// endsInitialEvents holds the annotations of the bookmark at the end of a streaming list.
+var endsInitialEvents = map[string]string{metav1.InitialEventsAnnotationKey: "true"}
+
+// bookmark returns a bookmark event.
+func (s *server) bookmark(version int, annotations map[string]string) []byte {
+	object := metav1.PartialObjectMetadata{ResourceVersion: strconv.Itoa(version), Annotations: annotations}
 	if s.kind.Protobuf {
 		// A client can decode this message as any built-in kind, because all
 		// kinds give their metadata the same field number.

@@ -15,8 +15,8 @@ import (
 type Endpoint struct {
 	Kubeconfig []byte
 	// Last is the last object of each list, and the last one that each step
-	// changes.
-	Last watch.Key
+	// changes. It is zero for a fleet.
+	Last watch.Key `json:",omitzero"`
 }
 
 // Start runs a server in a process of its own, and waits until it is ready.

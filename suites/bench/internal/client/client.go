@@ -8,6 +8,7 @@
 //	client-go  client-go's informer factory, lister and work queue
 //	manager    an operator on controller-runtime, which indexes pods by node
 //	hark       Hark's own API
+//	fleet      a cluster.Cluster of controller-runtime for each of many clusters
 //
 // Any number of variants follow:
 //
@@ -17,7 +18,7 @@
 //	+busy          all: with Job.SteadyFor, the cluster is busy instead of calm
 //	+gcoff         all: GOGC=off
 //	+memlimit=N    all: GOMEMLIMIT is N MiB; this must come last
-//	+hark          client-go, manager: use Hark's informer
+//	+hark          client-go, manager, fleet: use Hark's informer
 //	+strip         client-go, manager: drop managedFields
 //	+handwritten   client-go: with +strip, do so by a function of its own
 //	+index         client-go: index pods by node
@@ -33,6 +34,8 @@
 //	+namespaces=N  manager: cache N DefaultNamespaces; this must come last
 //	+view          hark: read only a few fields of each pod
 //	+controller    hark: run a hark.Controller that indexes pods by node
+//	+mapper        fleet: all clusters share one RESTMapper
+//	+gzip          fleet: streaming lists are compressed
 //
 // A side starts with a streaming list. Updates arrive through the plain watch
 // that follows it.
@@ -95,7 +98,7 @@ type Job struct {
 	// FewPods holds the labels by which LabelCPU selects pods.
 	FewPods map[string]string
 	// IdleFor is how long the side waits after its reads before it measures
-	// IdleHeap. If it is 0, IdleHeap is not measured.
+	// IdleHeap, or for how long a fleet measures IdleCPU. If it is 0, neither is measured.
 	IdleFor time.Duration
 	// Resync is the resync period of a client-go informer; 0 means none.
 	Resync time.Duration
@@ -109,6 +112,8 @@ type Job struct {
 	// is the number of pods that come and go in a virtual day, Set.Count at a
 	// time.
 	Churn int
+	// Fleet, if it has clusters, makes the side run measureFleet, and nothing else.
+	Fleet input.Fleet
 
 	// Profile is the prefix of the file names for CPU profiles; "" writes none.
 	Profile string
@@ -161,6 +166,11 @@ const (
 
 	// SteadyCPU is the CPU time per second of Job.SteadyFor.
 	SteadyCPU = "steady cpu"
+
+	// These are measured with Job.Fleet, as are SyncedHeap and PeakRSS.
+	ClusterCPU    = "cluster cpu"     // for the start of one cluster
+	HeapAndStacks = "heap and stacks" // of the whole process, after the start
+	IdleCPU       = "idle cpu"        // during Job.IdleFor
 
 	// These are measured with Job.Resync.
 	ResyncHeap   = "resync heap"   // of the process, right after a resync
@@ -215,7 +225,11 @@ func Main(argument string, in io.Reader, out io.Writer) error {
 	}
 
 	j.tuneGarbageCollector()
-	result, err := j.measure()
+	measure := j.measure
+	if j.Fleet.Clusters > 0 {
+		measure = j.measureFleet
+	}
+	result, err := measure()
 	if err != nil {
 		return err
 	}

@@ -336,7 +336,7 @@ func (j *Job) profiled(name string, do func() error) error {
 		return do()
 	}
 
-	file, err := os.Create(j.Profile + "." + j.Side + "." + name + ".pprof")
+	file, err := j.createProfile(name)
 	if err != nil {
 		return err
 	}
@@ -347,4 +347,9 @@ func (j *Job) profiled(name string, do func() error) error {
 	err = do()
 	pprof.StopCPUProfile()
 	return errors.Join(err, file.Close())
+}
+
+// createProfile creates the file for one of the side's profiles.
+func (j *Job) createProfile(name string) (*os.File, error) {
+	return os.Create(j.Profile + "." + j.Side + "." + name + ".pprof")
 }

@@ -175,6 +175,10 @@ func (w workload) objects(s Set) []client.Object {
 		o = w.event()
 	case Nodes:
 		o = w.node()
+	case Services:
+		o = w.service()
+	case Deployments:
+		o = w.deployment()
 	default:
 		o = w.customResource()
 	}

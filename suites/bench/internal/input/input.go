@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+	appsv1 "k8s.io/api/apps/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -28,13 +29,15 @@ import (
 
 // The generated kinds. Apps are custom resources.
 var (
-	Pods       = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
-	Secrets    = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
-	ConfigMaps = kindOf(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
-	Leases     = kindOf(coordinationv1.SchemeGroupVersion.WithKind("Lease"))
-	Events     = kindOf(corev1.SchemeGroupVersion.WithKind("Event"))
-	Nodes      = kindOf(corev1.SchemeGroupVersion.WithKind("Node"))
-	Apps       = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
+	Pods        = kindOf(corev1.SchemeGroupVersion.WithKind("Pod"))
+	Secrets     = kindOf(corev1.SchemeGroupVersion.WithKind("Secret"))
+	ConfigMaps  = kindOf(corev1.SchemeGroupVersion.WithKind("ConfigMap"))
+	Leases      = kindOf(coordinationv1.SchemeGroupVersion.WithKind("Lease"))
+	Events      = kindOf(corev1.SchemeGroupVersion.WithKind("Event"))
+	Nodes       = kindOf(corev1.SchemeGroupVersion.WithKind("Node"))
+	Services    = kindOf(corev1.SchemeGroupVersion.WithKind("Service"))
+	Deployments = kindOf(appsv1.SchemeGroupVersion.WithKind("Deployment"))
+	Apps        = kindOf(schema.FromAPIVersionAndKind("bench.example.com/v1", "App"))
 )
 
 // kindOf describes a kind without asking a server. It guesses the name of the
@@ -191,7 +194,7 @@ func Scatter(count, total, seed int) []int {
 }
 
 // Change changes a generated object in place, as a kubelet or an operator would. It
-// does not support Secrets and ConfigMaps. seed determines the new values.
+// does not support Secrets, ConfigMaps, Services and Deployments. seed determines the new values.
 func Change(o client.Object, seed int) {
 	r := newRandom("change", seed)
 	switch o := o.(type) {

@@ -53,6 +53,13 @@ func LiveHeap() float64 {
 	return float64(stats.HeapAlloc)
 }
 
+// Stacks returns the bytes that the stacks of all goroutines take.
+func Stacks() float64 {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return float64(stats.StackInuse)
+}
+
 // PeakRSS returns the largest resident set size that this process has had so
 // far, in bytes. It returns 0 if /proc/self/status does not tell, as on systems
 // other than Linux.

@@ -44,6 +44,7 @@ func (s side) with(variant string) side { return side{s.name + variant, s.title}
 // Groups returns the standard groups, which measure generated objects.
 func Groups(s Scale) []Group {
 	secrets := input.Set{Kind: input.Secrets, Count: s.Pods / 2}
+	emptyFleet, compressedFleet := emptyFleetGroups(s)
 	return []Group{
 		relistGroup(s), largeGroup(s), steadyGroup(s), tunedPeakGroup(s),
 		slowUpdatesGroup(s), fastUpdatesGroup(s), customCPUGroup(s), metadataGroup(s), trimmedGroup(s),
@@ -53,6 +54,7 @@ func Groups(s Scale) []Group {
 		dropinGroup(s), idleGroup(s), resyncGroup(s), kubernetesGroup(s), configMapsGroup(s),
 		customGroup(s), customUpdatesGroup(s), namespacesGroup(s), watchesGroup(s), transformGroup(s),
 		wrapperGroup(s), churnGroup(s), failureGroup(s), podsGroup(s), kindGroup(secrets), orderGroup(),
+		smallFleetGroup(s), sharedMapperGroup(s), nodesFleetGroup(s), emptyFleet, compressedFleet, largeFleetGroup(s),
 	}
 }
 

@@ -29,16 +29,17 @@ type Scale struct {
 	Resync   time.Duration // the period in the rows about resyncs
 	Steady   time.Duration // how long the CPU of an ordinary day is measured
 	Rollouts int           // the number of frequent rollouts; see kubernetesGroup
+	Clusters int           // the size of a fleet
 }
 
 // Full is the scale for published results, and Quick the one for daily use.
 var (
 	Full = Scale{
-		Rounds: 3, Pods: 20_000, Rollouts: 36,
+		Rounds: 3, Pods: 20_000, Rollouts: 36, Clusters: 300,
 		Idle: 3 * time.Minute, Resync: 30 * time.Second, Steady: 6 * time.Minute,
 	}
 	Quick = Scale{
-		Rounds: 1, Pods: 4000, Rollouts: 12,
+		Rounds: 1, Pods: 4000, Rollouts: 12, Clusters: 30,
 		Idle: time.Second, Resync: 6 * time.Second, Steady: time.Minute,
 	}
 )
@@ -135,7 +136,8 @@ func (v value) unit() report.Unit {
 	switch v.name {
 	case client.Heap, client.SyncedHeap, client.ReadHeap, client.IdleHeap, client.PeakRSS,
 		client.UpdatedHeap, client.HeldHeap, client.ResyncHeap, client.UpdatedRSS, client.RelistedRSS,
-		client.RareListHeap, client.RareListRSS, client.FrequentListHeap, rollouts.Heap, rollouts.PeakRSS:
+		client.RareListHeap, client.RareListRSS, client.FrequentListHeap, client.HeapAndStacks,
+		rollouts.Heap, rollouts.PeakRSS:
 		return report.Bytes
 	case order.HerdCalls, order.LoopCalls, rollouts.Conflicts:
 		return report.Count
@@ -177,6 +179,8 @@ func (r row) section() string {
 		return "Kubernetes' own controllers"
 	case "wrapper":
 		return "The wrapper and the dashboard"
+	case "fleet":
+		return "A fleet of clusters"
 	case "order":
 		return "The order of reconciles"
 	}

@@ -124,7 +124,7 @@ func (r *Runner) runRoundsTogether(
 			all.add(name, results[i])
 		}
 
-		// Only the first round measures the idle heap. That takes minutes, and the
+		// Only the first round measures an idle process. That takes minutes, and the
 		// result hardly varies.
 		job.IdleFor = 0
 	}
