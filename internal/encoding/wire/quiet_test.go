@@ -27,7 +27,7 @@ func TestWatchReader_releasesALargeBufferWhileItWaits(t *testing.T) {
 			before := heaptest.Live()
 			var open []*WatchReader
 			for range readers {
-				open = append(open, blocked(t, body, encoding))
+				open = append(open, blocked(t, body, encoding, Options{}))
 			}
 
 			// If each reader kept its buffer, they would hold at least 8 MiB.
@@ -40,14 +40,34 @@ func TestWatchReader_releasesALargeBufferWhileItWaits(t *testing.T) {
 	})
 }
 
+func TestWatchReader_keepsNoCopyOfTheLastObjectWithFreeIdleBuffer(t *testing.T) {
+	const readers, size = 16, maxReusedBuffer / 4
+	m := configMap("managed")
+	m.Data = map[string]string{"text": strings.Repeat("x", size)}
+	m.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "m"}}
+
+	bothEncodings(t, func(t *testing.T, encoding Encoding) {
+		body := watchStream(t, encoding, sent{"MODIFIED", m})
+		before := heaptest.Live()
+		var open []*WatchReader
+		for range readers {
+			open = append(open, blocked(t, body, encoding, Options{FreeIdleBuffer: true}))
+		}
+
+		if held := heaptest.Live() - before; held > readers*size/4 {
+			t.Errorf("%d quiet watches hold %d bytes", readers, held)
+		}
+		runtime.KeepAlive(open)
+	})
+}
+
 // blocked returns a reader that has returned the only event of a body and waits for the next one.
-func blocked(t *testing.T, body []byte, encoding Encoding) *WatchReader {
+func blocked(t *testing.T, body []byte, encoding Encoding, o Options) *WatchReader {
 	t.Helper()
 	silence, end := io.Pipe()
 	t.Cleanup(func() { end.Close() })
 	asked := make(chan struct{})
-	r := NewWatchReader(io.MultiReader(bytes.NewReader(body), &announced{silence, asked}),
-		encoding, Options{})
+	r := NewWatchReader(io.MultiReader(bytes.NewReader(body), &announced{silence, asked}), encoding, o)
 
 	next(t, r)
 	go r.Next()
