@@ -7,12 +7,10 @@
 package gunzip
 
 import (
-	"io"
 	"net/http"
 	"reflect"
 	"strings"
 
-	"github.com/klauspost/compress/gzip"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 )
@@ -80,26 +78,3 @@ func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	}
 	return response, nil
 }
-
-// body decompresses the body of a response.
-type body struct {
-	compressed io.ReadCloser
-
-	// The first Read sets one of these. RoundTrip must not wait for the gzip header,
-	// because a watch may send nothing for minutes.
-	reader *gzip.Reader
-	err    error
-}
-
-func (b *body) Read(p []byte) (int, error) {
-	if b.reader == nil && b.err == nil {
-		b.reader, b.err = gzip.NewReader(b.compressed)
-	}
-	if b.err != nil {
-		return 0, b.err
-	}
-	return b.reader.Read(p)
-}
-
-// Close may be called during a Read, which it ends.
-func (b *body) Close() error { return b.compressed.Close() }

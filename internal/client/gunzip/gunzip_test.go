@@ -47,6 +47,9 @@ func TestInstall_changesNeitherRequestsNorResponses(t *testing.T) {
 	bodies := map[string][]byte{
 		"whole":          whole,
 		"two members":    append(compress("a"), whole...),
+		"empty member":   append(compress(""), whole...),
+		"cut off header": append(compress("a"), whole[:5]...),
+		"trailing text":  append(compress("a"), "this is plain text"...),
 		"empty":          nil,
 		"cut off":        whole[:len(whole)-4],
 		"wrong checksum": append(bytes.Clone(whole[:len(whole)-8]), make([]byte, 8)...),
