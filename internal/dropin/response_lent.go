@@ -132,7 +132,8 @@ type encodedEvents struct {
 	isKindGuessed bool
 
 	// unusedWatch is what the ListerWatcher has returned. It gets no events,
-	// because client-go was given an emptyBody, but it must still be stopped.
+	// because client-go was given an emptyBody, but it must still be stopped. It is
+	// nil if that has been done.
 	unusedWatch apiwatch.Interface
 }
 
@@ -141,6 +142,13 @@ func (s *source) readWatch(
 	ctx context.Context, body *lentBody, unused apiwatch.Interface, isList bool,
 ) *encodedEvents {
 	e := &encodedEvents{source: s, unusedWatch: unused}
+
+	// client-go's watch holds a goroutine and a buffer until it is stopped.
+	if body.outlivesEmptyBody {
+		unused.Stop()
+		e.unusedWatch = nil
+	}
+
 	options := s.readerOptions()
 	options.Kind, e.isKindGuessed = s.expectedKind()
 	e.reader = wire.NewWatchReader(body, body.encoding, options)
@@ -212,6 +220,8 @@ func (e *encodedEvents) next() (event protocol.Event, received receivedObject, e
 }
 
 func (e *encodedEvents) Close() error {
-	defer e.unusedWatch.Stop()
+	if e.unusedWatch != nil {
+		defer e.unusedWatch.Stop()
+	}
 	return e.frames.Close()
 }

@@ -184,6 +184,9 @@ func (s *partSet) run(ctx context.Context) {
 
 		s.step(s.followScope)
 		s.step(s.releaseUnpinned)
+		if task := s.informer.options.WhileRunning; task != nil {
+			task(ctx)
+		}
 
 		select {
 		case <-s.scopeChanges.Ready():
