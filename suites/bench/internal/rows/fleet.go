@@ -86,10 +86,11 @@ func emptyFleetGroups(s Scale) (plain, compressed Group) {
 }
 
 // largeFleetGroup has the peak of a thousand clusters under a memory limit, which aims at a
-// process of 768 MiB. The peer would take minutes and several GiB, and show nothing new.
+// process of 1 GiB. A limit near their heap and stacks would make Go collect garbage without
+// a pause. The peer would take minutes and several GiB, and show nothing new.
 func largeFleetGroup(s Scale) Group {
 	clusters := s.Clusters * 10 / 3
-	limited := harkFleet.with("+mapper").withMemoryLimit(720)
+	limited := harkFleet.with("+mapper").withMemoryLimit(960)
 	rss := value{
 		client.PeakRSS,
 		fmt.Sprintf("Memory of %d clusters of 270 objects, which share one RESTMapper", clusters),
