@@ -37,6 +37,8 @@ const machine = "machine"
 var documents = map[string]string{
 	"README.md":                     "readme.tmpl",
 	"README.zh.md":                  "readme.zh.tmpl",
+	"docs/guide/fleets.md":          "fleets.tmpl",
+	"docs/zh/fleets.md":             "fleets.zh.tmpl",
 	"docs/reference/performance.md": "performance.tmpl",
 }
 
