@@ -8,7 +8,7 @@ SEED     ?= $(HARK_SEED)
 DURATION ?= 5m
 ROUNDS   ?= 3
 # These groups of the benchmark are slow, and the README shows none of them. It does show dropin-relist.
-ONCE     ?= tuned|cpu-(slow|fast|custom|lists)|text|dropin-[^r]|resync|wrapper|^pods|order
+ONCE     ?= tuned|cpu-(slow|fast|custom|lists)|text|dropin-[^r]|resync|wrapper|^pods|order|fleet
 # The latest release, which is newer than the one that the modules require.
 CLIENT_GO ?= v0.38.0
 # The library and the tool. The pattern "work" names the packages of all modules in go.work.
@@ -38,7 +38,7 @@ help:
 SLOW  := ./examples/... ./lessons/... ./harktest/... ./clientgo/harkinformers/internal/generate ./observe/tracing \
 	$(addprefix ./internal/,apiserver/... dash testing/...) \
 	$(addprefix ./cmd/hark/internal/,engine root subcommand/demo/tour tracing) \
-	$(addprefix ./controllerruntime/,example/... production harkctrl/internal/scripted)
+	$(addprefix ./controllerruntime/,example/... multicluster production harkctrl/internal/scripted)
 QUICK  = $(filter-out $(shell $(GO) list $(SLOW)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) \
 	$(shell $(GO) list ./suites/repository ./suites/virtual/mutants)
 
