@@ -209,3 +209,30 @@ func TestPrune_deletesWhatItSeesAndWaitsForANamespaceThatItCannotJudge(t *testin
 		})
 	})
 }
+
+// A program may go on without a forbidden optional kind, and keep then lacks children that it wants.
+func TestPrune_deletesNothingOfAForbiddenOptionalKindThatTheReconcileHasSkipped(t *testing.T) {
+	testCopierWith(t, hark.Owns[corev1.Secret]().InNamespaces("a", "b").Detached().Optional(), func(o *copier) {
+		calls := o.reconcileWith(func(ctx context.Context, c *hark.Cache, parent *corev1.ConfigMap) error {
+			var keep []string
+			for _, namespace := range []string{"b", "a"} {
+				if _, err := hark.Apply[corev1.Secret](ctx, c, applycore.Secret("pull", namespace)); err != nil {
+					break
+				}
+				keep = append(keep, namespace+"/pull")
+			}
+			return hark.Prune[corev1.Secret](ctx, c, hark.ControlledBy(parent), keep...)
+		})
+		o.start()
+		o.revokeB()
+
+		o.ask("anything")
+		before := calls.Load()
+		rig.Settle(10 * time.Minute)
+		o.wantCopies("a.pull", "b.pull")
+		rig.WantEqual(o.t, errors.Is(*o.failure.Load(), hark.ErrNotSynced), true)
+
+		// A key that waits is tried every five minutes, and one that fails much more often.
+		rig.WantEqual(o.t, calls.Load()-before, 2)
+	})
+}

@@ -17,6 +17,8 @@ type Refusals struct {
 	newest *watch.NotYetError // the one whose cause began last
 
 	failure error // the last error that Note or NoteFailure has recorded
+
+	hasSkippedOptional bool // Note has ignored a forbidden optional kind
 }
 
 type refusalsKey struct{}
@@ -38,7 +40,19 @@ func (r *Refusals) Note(err error, isOptional bool) {
 	if refusal := refusalToNote(err, isOptional); refusal != nil {
 		r.NoteOwn(refusal, isOptional)
 		r.NoteFailure(refusal)
+	} else if r != nil && IsForbidden(err) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.hasSkippedOptional = true
 	}
+}
+
+// HasSkippedOptional reports whether a read was refused because an optional kind is forbidden,
+// which Unanswered does not count.
+func (r *Refusals) HasSkippedOptional() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.hasSkippedOptional
 }
 
 // NoteOwn is like Note, for a read whose result the user's code does not get. That code

@@ -38,6 +38,12 @@ func (c *Cache) listForPruning(ctx context.Context, q *Query) ([]*wire.Object, e
 			"hint", "grant list and watch; if the namespace is gone for good, stop watching it")
 	}
 
+	// A program may go on without a forbidden optional kind. It has then not got to the names
+	// that it wants to keep, even in the namespaces that are allowed.
+	if q.kind.isOptional() && c.refusals.HasSkippedOptional() {
+		return nil, err
+	}
+
 	// An old state does no harm, because each deletion names the version of its child.
 	lister.reader = cached.Unchecked
 	found, _ = lister.listEncoded(ctx, q, nil) // the result counts as incomplete anyway
