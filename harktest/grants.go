@@ -109,8 +109,9 @@ func (c *permissionCheck) forbidEarlyBindings() (roles []string) {
 // An advice says how a controller can get some missing permissions. Each list of texts is
 // sorted, and has no duplicates.
 type advice struct {
-	// rules are to be added to its roles.
-	rules []rbac.Permission
+	// requested and granted are to be added to its roles. It needs the former for its own
+	// requests, and the latter in order to grant them.
+	requested, granted []rbac.Permission
 	// escalations describes what it grants, but had better not hold.
 	escalations []string
 	// overrides describes what bind and escalate would allow.
@@ -122,7 +123,7 @@ type advice struct {
 func (c *permissionCheck) adviceFor(missing []rbac.Permission) (a advice) {
 	for _, p := range missing {
 		if !isOverride(p) {
-			a.rules = append(a.rules, p)
+			a.requested = append(a.requested, p)
 			continue
 		}
 		a.overrides = append(a.overrides, describeOverride(p))
@@ -130,7 +131,7 @@ func (c *permissionCheck) adviceFor(missing []rbac.Permission) (a advice) {
 		// For a binding to cluster-admin, the granted rules are no better.
 		granted := c.notHeld[p].UnsortedList()
 		if !slices.ContainsFunc(granted, rbac.Permission.IsEscalation) {
-			a.rules = append(a.rules, granted...)
+			a.granted = append(a.granted, granted...)
 			continue
 		}
 		for _, g := range granted {

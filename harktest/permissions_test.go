@@ -228,6 +228,14 @@ func TestCheck_advisesTheRulesThatARoleGrants(t *testing.T) {
 			},
 			`bind on clusterroles named "system:auth-delegator" lets it`,
 		},
+		"a named object": {
+			&rbacv1.Role{Name: "team", Rules: []rbacv1.PolicyRule{
+				{Verbs: []string{"delete"}, APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: []string{"pull"}},
+			}},
+			[]string{`{apiGroups: [""], resources: [secrets], verbs: [delete], resourceNames: ["pull"]}`}, "",
+		},
+		"impersonating an account":    {roleWith("impersonate", "", "serviceaccounts"), nil, "Grant less"},
+		"the tokens of accounts":      {roleWith("create", "", "serviceaccounts/token"), nil, "Grant less"},
 		"a role that grants escalate": {roleWith("escalate", rbacv1.GroupName, "roles"), nil, "Grant less"},
 		"a binding to cluster-admin":  {bindingTo("cluster-admin"), nil, "Grant less"},
 	} {

@@ -61,11 +61,12 @@ func permissionsOf(rules []rbacv1.PolicyRule, namespace string) (permissions []P
 // escalations are the permissions whose purpose is to go beyond one's own.
 var escalations = []rbacv1.PolicyRule{
 	{Verbs: []string{"escalate", "bind"}, APIGroups: []string{rbacv1.GroupName}, Resources: []string{"roles", "clusterroles"}},
-	{Verbs: []string{"impersonate"}, APIGroups: []string{""}, Resources: []string{"users", "groups"}},
+	{Verbs: []string{"impersonate"}, APIGroups: []string{""}, Resources: []string{"users", "groups", "serviceaccounts"}},
+	{Verbs: []string{"create"}, APIGroups: []string{""}, Resources: []string{"serviceaccounts/token"}},
 }
 
-// IsEscalation reports whether p includes escalate, bind, or the impersonation of users or
-// groups, for any name. Its holder may then be able to get all other permissions.
+// IsEscalation reports whether p includes escalate, bind, or acting as another user, group or
+// service account, for any name. Its holder may then be able to get all other permissions.
 func (p Permission) IsEscalation() bool {
 	p.Name = ""
 	for _, rule := range escalations {

@@ -103,18 +103,24 @@ func (p Permission) Action() string {
 }
 
 // FormatRules returns the rules that grant some permissions, in YAML, below headings
-// that say which role they belong in.
-func FormatRules(permissions []Permission) []string {
-	// The names of objects are left out, because a test has only examples. But a rule
+// that say which role they belong in. The permissions in requested are those of requests,
+// and those in granted come from the rules of a role.
+func FormatRules(requested []Permission, granted ...Permission) []string {
+	// The names in requests are left out, because a test has only examples. But a rule
 	// for all signers would let the controller make anybody an administrator, and one
 	// for all drivers would let it speak for others.
-	verbs := map[Permission][]string{}
-	for _, p := range permissions {
-		verb := quoteWildcard(p.Verb)
+	permissions := slices.Clone(granted)
+	for _, p := range requested {
 		keepsName := p.Resource == "signers" || p.Resource == "resourceclaims/driver"
 		if !keepsName {
 			p.Name = ""
 		}
+		permissions = append(permissions, p)
+	}
+
+	verbs := map[Permission][]string{}
+	for _, p := range permissions {
+		verb := quoteWildcard(p.Verb)
 		p.Verb = ""
 		verbs[p] = append(verbs[p], verb)
 	}
