@@ -378,6 +378,45 @@ func TestFleet_doesNotBlameTheHubForASpoke(t *testing.T) {
 	})
 }
 
+func TestFleet_keepsACounterWhileItsOnlySpokeIsReplaced(t *testing.T) {
+	const selected = `{informer="selected secrets (v1)"} `
+	inWorld(t, func(w *world) {
+		mgr := w.newManager(ctrl.Options{Cache: ofTeam("a")})
+		must.Get(mgr.GetCache().GetInformer(w.Context(), &corev1.Secret{}))
+		spoke := w.newServer()
+		leave := w.addCluster(mgr, reachedAs(spoke, "spoke"), onlySecrets, ofTeam("a"))
+		w.start(mgr)
+		w.createSecrets(spoke, "a", 5)
+		w.pass(time.Second)
+		w.exports("hark_informer_events_total", selected+"5")
+
+		leave()
+		w.pass(time.Second)
+		w.exports("hark_informer_events_total", selected+"5")
+	})
+}
+
+func TestFleet_logsAnOutageOfAClusterThatForbidsOneKind(t *testing.T) {
+	inWorld(t, func(w *world) {
+		mgr := w.newManager(ctrl.Options{})
+		doomed := w.newServer()
+		w.addCluster(mgr, reachedAs(doomed, "doomed"), fiveKinds, cache.Options{})
+		w.start(mgr)
+		doomed.Inject(harktest.Fault{Resource: "secrets", Code: http.StatusForbidden})
+		doomed.CloseWatches()
+		w.pass(3 * time.Minute)
+		cacheLog.take()
+
+		up := doomed.GoDown()
+		w.pass(3 * time.Minute)
+		w.check(up())
+		w.pass(3 * time.Minute)
+		if cacheLog.count("The cache of the cluster is stale") != 1 || cacheLog.count("of the cluster work again") != 1 {
+			w.Errorf("the log has %q", cacheLog.take())
+		}
+	})
+}
+
 func TestFleet_doesNotCallADepartureARecovery(t *testing.T) {
 	inWorld(t, func(w *world) {
 		board := dash.New(dash.Options{})

@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"github.com/gocampus/hark/internal/client/watcherr"
 	"github.com/gocampus/hark/internal/informer/reflector"
 )
 
@@ -94,6 +95,12 @@ func (c *Cluster) update(i *SharedIndexInformer, status reflector.Status) cluste
 	}
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
+
+	// A missing permission or kind may last for ever, and would hide the cluster's outages.
+	if reason := status.Reason; reason != nil && (reason.Type == watcherr.Forbidden || reason.Type == watcherr.NotFound) {
+		delete(c.behind, i)
+		return leftToInformer
+	}
 
 	// An outage that the cluster has logged also ends with a line of the cluster, even
 	// if all others have left meanwhile.

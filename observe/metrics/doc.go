@@ -147,7 +147,8 @@
 //	hark_cluster_stale_informers{host}
 //
 // Namespaces and selectors may differ from one cluster to the next. So an informer that
-// has any then gets a label without them, such as "selected pods (v1)".
+// has any then gets a label without them, such as "selected pods (v1)", and keeps
+// it until it stops.
 //
 // See https://book.kubebuilder.io/reference/metrics-reference for
 // controller-runtime's metrics.

@@ -39,7 +39,8 @@ func (c counts) plus(other counts) counts {
 
 type labelledCounts struct {
 	counts
-	label string
+	label     string
+	isInFleet bool // stays set for as long as the informer runs
 }
 
 // collect calls read for the statuses of all controllers, and reports their informers.
@@ -64,10 +65,13 @@ func (s *informerSeries) collect(out sink, read func() []telemetry.Status) {
 			}
 			isCounted[key] = true
 
-			label := informerLabel(&i, hosts.IsFleet())
+			// If the label changed back while the only other cluster is being replaced, its
+			// series would end, and then return without the counts of that cluster.
+			isInFleet := hosts.IsFleet() || s.last[i.Serial].isInFleet
+			label := informerLabel(&i, isInFleet)
 			byLabel.of(label).add(&i)
 			byHost.of(sanitizeLabel(status.Host)).add(&i)
-			present[i.Serial] = labelledCounts{counts: countsOf(&i), label: label}
+			present[i.Serial] = labelledCounts{counts: countsOf(&i), label: label, isInFleet: isInFleet}
 		}
 	}
 
