@@ -118,6 +118,15 @@ type advice struct {
 	overrides []string
 }
 
+// names returns the resourceNames of the granted rules.
+func (a advice) names() []string {
+	names := sets.New[string]()
+	for _, p := range a.granted {
+		names.Insert(p.Name)
+	}
+	return sets.List(names.Delete(""))
+}
+
 // adviceFor puts what the controller grants and does not hold in the place of bind and escalate.
 // People paste what a test prints, and those two verbs can make the controller cluster-admin.
 func (c *permissionCheck) adviceFor(missing []rbac.Permission) (a advice) {

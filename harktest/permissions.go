@@ -304,6 +304,7 @@ func (c *permissionCheck) describe(permissions []rbac.Permission) string {
 		section("These roles are bound to it, but not loaded:", c.missingRoles...) +
 		section("It binds these roles before they exist. Create them first, or load them in Setup:", earlyRoles...) +
 		section("Add these rules:", rbac.FormatRules(advice.requested, advice.granted...)...) +
+		section("These resourceNames are from the test's roles. Leave out those that depend on the object:", advice.names()...) +
 		section("It grants these permissions, which can make their holder cluster-admin. An aggregationRule grants all. "+
 			"Grant less, or install these roles and bindings with your manifests:", advice.escalations...) +
 		section("The broad alternative to holding what it grants allows much more:", advice.overrides...) +

@@ -232,7 +232,8 @@ func TestCheck_advisesTheRulesThatARoleGrants(t *testing.T) {
 			&rbacv1.Role{Name: "team", Rules: []rbacv1.PolicyRule{
 				{Verbs: []string{"delete"}, APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: []string{"pull"}},
 			}},
-			[]string{`{apiGroups: [""], resources: [secrets], verbs: [delete], resourceNames: ["pull"]}`}, "",
+			[]string{`{apiGroups: [""], resources: [secrets], verbs: [delete], resourceNames: ["pull"]}`},
+			"Leave out those that depend on the object",
 		},
 		"impersonating an account":    {roleWith("impersonate", "", "serviceaccounts"), nil, "Grant less"},
 		"the tokens of accounts":      {roleWith("create", "", "serviceaccounts/token"), nil, "Grant less"},
