@@ -73,7 +73,7 @@ var bugs = []bug{
 	{"copy-is-a-child", "internal/apply/detached.go", "self != LabelValue(kind, child.Key())", never},
 	{"detached-child-wakes-nobody", "internal/manager/watch.go", "w.Detached {", "!BUG && RIGHT"},
 	{"refused-owner-sleeps", "internal/manager/watch.go", "watched.appliedNames != nil", never},
-	{"unseen-stranger-forgotten", "internal/manager/write.go", "c.requeue(c.reconcile.Key, refusedApplyInterval)", omit},
+	{"refused-apply-forgotten", "internal/manager/write.go", "c.requeue(c.reconcile.Key, refusedApplyInterval)", omit},
 	{"field-manager-ignored", "internal/manager/cache.go", "cmp.Or(o.FieldManager, o.Name)", "map[bool]string{false: RIGHT, true: o.Name}[BUG]"},
 	{"status-without-preconditions", "internal/apply/status.go", "body, err := json.Marshal(object.Object)", "if BUG { object.SetUID(\"\"); object.SetResourceVersion(\"\") }\nRIGHT"},
 	{"status-always-written", "internal/manager/write.go", "watched.lastWrites.HasStatus(status, stored)", never},

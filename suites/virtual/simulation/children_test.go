@@ -84,7 +84,7 @@ type operator struct {
 	random        random
 	server        *harktest.Server
 	fieldManager  string
-	selector      string // of the children; no stranger matches it
+	selector      string // of the children; nobody else's object matches it
 	adopts        bool
 	adoptsByName  bool // and then a further label of the child changes with its parent
 	isDetached    bool
@@ -286,7 +286,7 @@ func (o *operator) checkWrite(next http.RoundTripper, request *http.Request) (*h
 		o.t.Errorf("%s has lost another writer's status", name)
 	}
 
-	// Only a refused request can show a stranger that the cache lacks.
+	// Only a refused request can show somebody else's object that the cache lacks.
 	if err == nil && (response.StatusCode != http.StatusConflict || o.selector == "") {
 		o.writes++
 	}
@@ -496,7 +496,7 @@ func (o *operator) deleteChild(name string) {
 	})
 }
 
-// replaceChild gives the name of a child to a stranger's object.
+// replaceChild gives the name of a child to somebody else's object.
 func (o *operator) replaceChild(name string) {
 	o.change(name, "replace the child", func(ctx context.Context, _ *corev1.Pod, child *corev1.ConfigMap) error {
 		if child.UID != "" {
