@@ -22,6 +22,10 @@ BUILD    := -trimpath -tags grpcnotrace -ldflags "-s -w"
 LESS_GC  := GOGC=400 GOMEMLIMIT=1GiB
 # For builds that share little with the others. Writing debug information takes a fifth of the compiler's time, and go test discards it.
 NO_DWARF := -dwarf=false
+# Tests spend little time in the generated code of Kubernetes, so inlining it would only slow the compiler down.
+NO_INLINING := $(foreach tree,k8s.io/api k8s.io/client-go,-gcflags='$(tree)/...=$(NO_DWARF) -l')
+# A repetition of the short tests in another build has fewer seeds, and skips the slowest tests: see internal/testing/randtest.
+REPETITION := HARK_TEST_REPETITION=1
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 # The directory with kube-apiserver and etcd for the tests of the drop-ins. By default, the newest ones are built.
 CONTROL_PLANE ?= $$(cd suites/real/cluster && $(GO) run ./cmd/hark-cluster build)
@@ -49,16 +53,16 @@ test: ## the short tests of the library, both drop-ins and the parts of the tool
 test-rest: ## the other short tests: the tool's commands, the dashboard, harktest, lessons, examples and suites
 	@$(LESS_GC) $(GO) test -vet=off -short $(SLOW) $(filter-out $(QUICK),$(SUITES))
 
-test-all: ## all tests that need no real server or browser, at their full length
+test-all: ## all tests that need no real server or browser, at their full length, except for parity
 	$(LESS_GC) $(GO) test -vet=off -timeout 30m $(PACKAGES) ./controllerruntime/... ./suites/bench/... $(SUITES)
 	$(LESS_GC) $(GO) test -vet=off -short ./suites/real/cluster/...
 
 # The tag adds the tests of what client-go 0.38 has introduced. Packages that do not import Kubernetes keep their flags, and so are not compiled again.
 WITH_CLIENT_GO   = $(LESS_GC) .ci/with-client-go $(CLIENT_GO) $(GO)
-CLIENT_GO_FLAGS := -tags clientgo38 $(foreach tree,k8s.io/api k8s.io/client-go github.com/gocampus/hark,-gcflags=$(tree)/...=$(NO_DWARF))
+CLIENT_GO_FLAGS := -tags clientgo38 -gcflags=github.com/gocampus/hark/...=$(NO_DWARF) $(NO_INLINING)
 
 client-go: # the short tests of what calls client-go, and the tool's build, with a newer client-go; CLIENT_GO=v0.38.0
-	@packages=$$(.ci/packages client-go) && $(WITH_CLIENT_GO) test $(CLIENT_GO_FLAGS) -vet=off -short $$packages
+	@packages=$$(.ci/packages client-go) && $(REPETITION) $(WITH_CLIENT_GO) test $(CLIENT_GO_FLAGS) -vet=off -short $$packages
 	$(WITH_CLIENT_GO) build $(CLIENT_GO_FLAGS) ./cmd/hark/... ./examples/...
 
 # The suites that are left out need controller-runtime.
@@ -72,24 +76,24 @@ lint: ## gofmt, prettier, go mod tidy, and the linters of code and workflows
 	@files=$$(gofmt -l .); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 	"$$(.ci/tool prettier)" --check internal/dash/page/*.js
 	@for module in $(MODULES); do echo "tidy $$module"; (cd "$$module" && GOWORK=off $(GO) mod tidy -diff) || exit 1; done
-	"$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
+	GOGC=400 GOMEMLIMIT=4GiB "$$(.ci/tool golangci-lint)" run $$($(GO) list -m | sed 's|github.com/gocampus/hark|.|; s|$$|/...|')
 	"$$(.ci/tool actionlint)"
 
 lint-rest: # golangci-lint for the module that needs k8s.io/kubernetes, which is slow to compile
 	cd suites/bench/controllers && GOWORK=off "$$(../../../.ci/tool golangci-lint)" run
 
 # The race detector needs cgo, which many Go developers turn off by default.
-TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -gcflags=all=$(NO_DWARF) -timeout 60m
+TEST_RACE  := CGO_ENABLED=1 $(LESS_GC) $(GO) test -vet=off -race -gcflags=all=$(NO_DWARF) $(NO_INLINING) -timeout 60m
 # These packages have concurrent tests that -short leaves out.
 RACE_LONG  := ./cmd/hark/internal/root ./harktest ./internal/controller ./internal/dash ./controllerruntime/harkctrl/... \
 	./controllerruntime/example/...
 
 race: ## the tests of the concurrent packages, with the race detector
-	@packages=$$(.ci/packages race) && $(TEST_RACE) -short $$packages
+	@packages=$$(.ci/packages race) && $(REPETITION) $(TEST_RACE) -short $$packages
 
-race-rest: # the same for the other packages, and for long tests
+race-rest: # the same for all short tests of all packages, and for long tests
 	$(TEST_RACE) $(RACE_LONG)
-	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(shell .ci/packages race) $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) $(SUITES)
+	$(TEST_RACE) -short $(filter-out $(shell $(GO) list $(RACE_LONG)),$(shell $(GO) list $(PACKAGES) ./controllerruntime/...)) $(SUITES)
 
 build: ## bin/hark and bin/kubectl-hark
 	$(GO) build $(BUILD) -o bin/ ./cmd/hark

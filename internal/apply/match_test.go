@@ -12,6 +12,7 @@ import (
 )
 
 func TestIsApplied_isNeverTrueForAnApplyThatChangesSomething(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	randtest.Run(t, 3, func(t *testing.T, seed uint64) {
 		synctest.Test(t, func(t *testing.T) {
 			server := harktest.StartWith(t, harktest.Options{InMemory: true, TrackManagedFields: true})

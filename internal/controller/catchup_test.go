@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/gocampus/hark/harktest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -50,6 +51,7 @@ func forEachLayoutAndResource(t *testing.T, test func(t *testing.T, g *rig.Repli
 }
 
 func TestCatchUp_endsIfListsAreSlowFromTheStart(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	forEachLayoutAndResource(t, func(_ *testing.T, g *rig.ReplicaGroup, resource string) {
 		var lists rig.ListDelays
 		lists.Set(resource, 40*time.Second)
@@ -79,6 +81,7 @@ func TestCatchUp_endsIfListsAreSlowAtAFailover(t *testing.T) {
 }
 
 func TestCatchUp_thatIsSlowInAllReplicasRestartsNone(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	forEachLayoutAndResource(t, func(t *testing.T, g *rig.ReplicaGroup, resource string) {
 		var lists rig.ListDelays
 		lists.Set(resource, 45*time.Second)
@@ -93,6 +96,7 @@ func TestCatchUp_thatIsSlowInAllReplicasRestartsNone(t *testing.T) {
 }
 
 func TestCatchUp_thatHangsGivesWayToAHealthyReplica(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	forEachLayoutAndResource(t, func(t *testing.T, g *rig.ReplicaGroup, resource string) {
 		var lists rig.ListDelays
 		stopLeader := g.Start(healthyNetwork)

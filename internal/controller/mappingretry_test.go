@@ -15,6 +15,7 @@ import (
 	"github.com/gocampus/hark"
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/replicas"
 )
@@ -259,6 +260,7 @@ func TestWatches_queuesAKeyBesideAnErrorAgainWhenItsNamespaceReturns(t *testing.
 // A standby drops the key that comes with the error. When it takes over, the
 // mapping does not return that key at first.
 func TestWatches_queuesAKeyBesideAnErrorAfterATakeover(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := rig.New(t)
 		rig.Must(t, w.Put(rig.ConfigMap("existing")))

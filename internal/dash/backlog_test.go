@@ -191,6 +191,7 @@ func TestDashboard_namesStuckReconcilesWithTheirStacks(t *testing.T) {
 }
 
 func TestDashboard_blamesNoLoopThatHasStoppedRunning(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{}, configMap("loops", ""))
 		defer close(w.let)

@@ -16,6 +16,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/telemetry"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/wiretest"
 	"github.com/gocampus/hark/internal/workqueue"
 	"github.com/gocampus/hark/kube"
@@ -175,6 +176,7 @@ type errorWithObject struct{ text, object string }
 func (e errorWithObject) Error() string { return e.text }
 
 func TestDashboard_keepsLittleOfLongTexts(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	// hidden returns the error as observers get it after a Secret has been read.
 	hidden := func(err error, secretBytes int) error {
 		secret := &corev1.Secret{Data: map[string][]byte{"a": make([]byte, secretBytes)}}

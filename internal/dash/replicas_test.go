@@ -129,6 +129,7 @@ func (w *world) leaseFindings() []dashapi.Attention {
 }
 
 func TestDashboard_countsNoLeaderFromTheLossOfTheLease(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, dash.Options{})
 		w.server.Inject(harktest.Fault{Resource: "secrets", Code: 403})

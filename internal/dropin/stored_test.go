@@ -27,6 +27,7 @@ import (
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/heaptest"
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
@@ -66,6 +67,7 @@ func harkInformer(w *contract.World) *dropin.SharedIndexInformer {
 }
 
 func TestInformer_keepsProtobufOnlyIfItYieldsTheTransformedObject(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	type configMap = corev1.ConfigMap
 	for name, test := range map[string]struct {
 		change func(*configMap)

@@ -12,6 +12,7 @@ import (
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/informer"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/watch"
 )
 
@@ -139,6 +140,7 @@ func TestReaders_asksNoListOfThousandsOfOtherValues(t *testing.T) {
 }
 
 func TestRecordList_takesLittleMemoryAndFreesItWithTheKey(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	for _, c := range []struct{ keys, values, maxBytesPerValue int }{
 		{keys: 1, values: 150_000, maxBytesPerValue: 40}, // too many for index keys
 		{keys: 10, values: maxIndexKeys, maxBytesPerValue: 160},

@@ -238,6 +238,7 @@ func TestTracker_dropsTheReadsOfEarlierFailuresOnlyBeyondTheLimit(t *testing.T) 
 
 // The limit applies to an estimate, which must be near the true size.
 func TestTracker_keepsLittleForAKeyThatKeepsFailing(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	for name, c := range readKinds {
 		tracker := New(nil)
 		kind := tracker.AddKind(KindOptions{})

@@ -31,6 +31,7 @@ func TestPackages_areSelectedByEachRule(t *testing.T) {
 			"./internal/encoding/protobuf":   true,
 			"./internal/writes":              true, // only has locks
 			"./internal/writes/integration":  true, // only has tests
+			"./clientgo":                     true, // only its tests start goroutines
 			"./internal/election/lease":      false,
 			"./internal/apiserver/service":   false,
 			"./cmd/hark/internal/root":       false,

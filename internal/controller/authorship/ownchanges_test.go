@@ -18,6 +18,7 @@ import (
 	appsv1client "k8s.io/client-go/kubernetes/typed/apps/v1"
 
 	"github.com/gocampus/hark"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/kube"
 )
@@ -295,6 +296,7 @@ type dataView struct {
 // Each reconcile records its failure with a patch. The client has client-go's
 // default rate limit of 5 requests a second.
 func TestOwnChanges_ofParkedKeysLeaveTheRateLimitFree(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	t.Run("whole objects", func(t *testing.T) {
 		synctest.Test(t, parkKeysThatPatch[corev1.ConfigMap]("configmaps"))
 	})

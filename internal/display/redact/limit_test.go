@@ -85,6 +85,7 @@ func TestSecret_doesLittleMoreWorkForACraftedSecret(t *testing.T) {
 
 // The password comes last, so that a limit is reached before it is found.
 func TestLimits_letNoValueThrough(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	sizes := []int{100, 3_000, 5_000, 100_000}
 	if !testing.Short() {
 		sizes = append(sizes, 380_000)

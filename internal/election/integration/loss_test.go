@@ -19,6 +19,7 @@ import (
 	"github.com/gocampus/hark/internal/support/sleep"
 	"github.com/gocampus/hark/internal/testing/flaky"
 	"github.com/gocampus/hark/internal/testing/must"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 )
 
@@ -199,6 +200,7 @@ func TestRun_goesOnAfterAllShardsHaveMovedAsPlanned(t *testing.T) {
 }
 
 func TestRun_failsAfterAHandOverOfTheOnlyLease(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		a := f.add("a", nil)
@@ -264,6 +266,7 @@ func TestRun_createsADeletedLeaseAgain(t *testing.T) {
 // Each outage begins at several points between two renewals. With shards, the second
 // replica needs the first Lease too, which it only reads.
 func TestRun_survivesEachOutageThatClientGoSurvives(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	step := 1500 * time.Millisecond
 	if testing.Short() {
 		step *= 3

@@ -26,6 +26,7 @@ import (
 	"github.com/gocampus/hark/harktest"
 	"github.com/gocampus/hark/internal/election"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/kube"
 )
 
@@ -202,6 +203,7 @@ func TestTerm_staysValidDuringALongHandOver(t *testing.T) {
 }
 
 func TestReplicas_workOnASlowServer(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	for _, ms := range []time.Duration{1500, 2500, 4000, 4900, 5900} {
 		slow := harktest.Fault{Resource: "leases", Delay: ms * time.Millisecond}
 		withShards(t, fmt.Sprint("keep ", slow.Delay), func(t *testing.T, f *fleet) {

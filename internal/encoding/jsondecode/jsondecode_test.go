@@ -170,6 +170,7 @@ func oddTypes() (types []reflect.Type) {
 }
 
 func TestUnmarshal_equalsApimachineryForOddTypesAndValues(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	for _, goType := range oddTypes() {
 		for _, value := range values {
 			for _, format := range []string{`%s`, `{"v":%s}`, ` {"V":%s} `, `{"v":%s,"v":null}`, `{"v":%s}1`} {
@@ -180,6 +181,7 @@ func TestUnmarshal_equalsApimachineryForOddTypesAndValues(t *testing.T) {
 }
 
 func TestUnmarshal_mergesRepeatedNamesLikeApimachinery(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	repeated := []string{
 		`null`, `true`, `1`, `""`, `"YQ=="`, `"YWJj"`, `"1s"`, `"2026-01-02T03:04:05Z"`,
 		`[]`, `[null]`, `[1,2]`, `["a","b"]`, `[{"a":1},{"a":2}]`, `[{"b":"x"}]`, `[null,null]`,
@@ -203,6 +205,7 @@ func TestUnmarshal_mergesRepeatedNamesLikeApimachinery(t *testing.T) {
 }
 
 func TestUnmarshal_refusesDeepNestingLikeApimachinery(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	for _, depth := range []int{9999, 10_000} {
 		check(t, treeType, []byte(`{"a":`+strings.Repeat("[", depth)+strings.Repeat("]", depth)+"}"))
 	}

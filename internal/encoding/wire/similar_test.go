@@ -177,6 +177,7 @@ func TestCompactor_keepsTheBaseOfMostObjects(t *testing.T) {
 // Each object may keep an outdated base in memory. Together they must still
 // take little more than they would uncompacted.
 func TestCompactor_limitsTheMemoryOfReplacedBases(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	rng := rand.New(rand.NewPCG(3, 3))
 	looks := []look{ownerlessPod, rootCertificate, oddOwnerlessPod, oddConfigMap, siblingPod, oddPod}
 	c := new(Compactor)

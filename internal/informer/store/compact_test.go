@@ -9,6 +9,7 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/support/podgen"
+	"github.com/gocampus/hark/internal/testing/randtest"
 )
 
 // podObject returns pod number i of a generation, as read from a list.
@@ -19,6 +20,7 @@ func podObject(i, generation int) *wire.Object {
 // client-go needs 19.9 KB for one of these pods. The store may take a twentieth
 // of that if a ReplicaSet has 50 pods, and a tenth if it has one.
 func TestStore_keepsPodsSmall(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	const n = 2000
 	for siblings, most := range map[int]int{50: 19_900 / 20, 1: 19_900 / 10} {
 		if got := heapOf(n, podgen.Options{Siblings: siblings}, wire.Protobuf) / n; got > most {

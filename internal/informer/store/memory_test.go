@@ -12,11 +12,13 @@ import (
 
 	"github.com/gocampus/hark/internal/encoding/wire"
 	"github.com/gocampus/hark/internal/testing/heaptest"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/watchtest"
 	"github.com/gocampus/hark/watch"
 )
 
 func TestDelete_freesTheMemoryOfRemovedObjects(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	const n = 20_000
 	var o Options
 	o.Indexes = map[string]IndexFunc{"name": Label("name")}
@@ -80,6 +82,7 @@ func secret(t *testing.T, name string, version int, data ...[]byte) *wire.Object
 // round one object survives that shares a part of its data with four others,
 // which are then deleted or shrink. It must not keep all their data alive.
 func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	const rounds, large = 40, 100_000
 	for _, part := range []int{0, 200, large / 10, large / 3, large * 2 / 3, large * 3 / 4} {
 		before := heaptest.Live()
@@ -106,6 +109,7 @@ func TestStore_survivorsKeepLittleOfDeletedObjects(t *testing.T) {
 
 // Sizes just above a power of two are the worst for the allocator.
 func TestStore_addsLittleToDataThatDoesNotCompress(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	for _, size := range []int{16 << 10, 32 << 10, 50_000, 64 << 10, 1 << 20} {
 		before := heaptest.Live()
 		s, w := New(Options{})

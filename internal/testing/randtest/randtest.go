@@ -56,13 +56,21 @@ func New(t testing.TB) *rand.Rand {
 }
 
 // Scaled reduces the size of a long test, such as its number of seeds. With
-// -short it returns a tenth of full, but at least 1. Otherwise it returns full.
+// -short it returns a tenth of full, and in a repetition a fiftieth, but at least 1.
+// Otherwise it returns full.
 func Scaled[N int | uint64](full N) N {
-	if testing.Short() {
+	switch {
+	case isRepetition():
+		return max(full/50, 1)
+	case testing.Short():
 		return max(full/10, 1)
 	}
 	return full
 }
+
+// isRepetition reports whether the short tests are being repeated in another build, as
+// by "make race" and "make client-go".
+func isRepetition() bool { return os.Getenv("HARK_TEST_REPETITION") != "" }
 
 // Run runs a subtest for each of Scaled(count) random seeds, or only for the
 // one in HARK_SEED.
@@ -109,5 +117,15 @@ func SkipIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("takes seconds; make test-all runs it")
+	}
+}
+
+// SkipInRepetition skips a test in "make race" and "make client-go". Use it for short tests
+// that take a second or more, because the race detector makes that ten. "make race-rest"
+// and "make client-go-all" run them.
+func SkipInRepetition(t *testing.T) {
+	t.Helper()
+	if isRepetition() {
+		t.Skip("is slow, and make test or make test-rest has run it")
 	}
 }

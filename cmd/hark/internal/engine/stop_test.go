@@ -18,6 +18,7 @@ import (
 	"github.com/gocampus/hark/internal/informer/listwatch"
 	"github.com/gocampus/hark/internal/scope"
 	"github.com/gocampus/hark/internal/testing/flaky"
+	"github.com/gocampus/hark/internal/testing/randtest"
 	"github.com/gocampus/hark/internal/testing/rig"
 	"github.com/gocampus/hark/watch"
 )
@@ -26,6 +27,7 @@ import (
 // the beginning and the end of each run. The engine is started once for each of
 // them, and is stopped at that step.
 func TestStop_forgetsNothingAtAnyStepOfAStart(t *testing.T) {
+	randtest.SkipInRepetition(t)
 	onUpdate := map[watch.EventType]bool{watch.EventModified: true}
 	const finalizer = "example.com/f"
 
