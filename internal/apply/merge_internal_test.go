@@ -6,7 +6,6 @@ import (
 	"k8s.io/client-go/applyconfigurations"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
-	smdschema "sigs.k8s.io/structured-merge-diff/v6/schema"
 
 	"github.com/gocampus/hark/internal/testing/must"
 )
@@ -18,36 +17,42 @@ func TestMerger_takesTheSameMapsForAtomicAsClientGo(t *testing.T) {
 		object.GetObjectKind().SetGroupVersionKind(kind.WithVersion("v1"))
 		typed := must.Get(converter.ObjectToTyped(object))
 
+		// This visits each map that an apply can merge by itself. It leaves out the status, and
+		// whatever is inside of an atomic value.
 		m, compared := newMerger(kind, &fieldOwners{own: fieldpath.NewSet()}), 0
-		visitMapTypes(typed.Schema(), typed.TypeRef(), nil, func(path fieldpath.Path, isAtomic bool) {
-			compared++
-			if m.isAtomic(path) != isAtomic {
-				t.Errorf("%s: %s is atomic: %t; want %t", kind, patternOf(path), !isAtomic, isAtomic)
+		for todo := typeAt(typed.TypeRef(), nil); len(todo) > 0; todo = todo[1:] {
+			path := todo[0].path
+			switch atom, _ := typed.Schema().Resolve(todo[0].ref); {
+			case atom.Scalar != nil: // also an untyped value, such as a quantity
+			case atom.List != nil && atom.List.ElementRelationship == "associative":
+				todo = append(todo, typeAt(atom.List.ElementType, below(path, fieldpath.IndexElement(0)))...)
+			case atom.Map != nil:
+				compared++
+				isAtomic := atom.Map.ElementRelationship == "atomic"
+				if len(path) > 0 && m.isAtomic(path) != isAtomic {
+					t.Errorf("%s: %s is atomic: %t; want %t", kind, patternOf(path), !isAtomic, isAtomic)
+				}
+
+				for _, field := range atom.Map.Fields {
+					if isStatus := len(path) == 0 && field.Name == "status"; !isAtomic && !isStatus {
+						todo = append(todo, typeAt(field.Type, below(path, fieldpath.FieldNameElement(field.Name)))...)
+					}
+				}
 			}
-		})
-		if compared < 4 {
+		}
+		if compared < 5 {
 			t.Errorf("%s: only %d maps were compared", kind, compared)
 		}
 	}
 }
 
-// visitMapTypes calls visit for each map below a path that an apply can merge by itself. It
-// leaves out the status, and whatever is inside of an atomic value.
-func visitMapTypes(s *smdschema.Schema, ref smdschema.TypeRef, path fieldpath.Path, visit func(fieldpath.Path, bool)) {
-	atom, _ := s.Resolve(ref)
-	switch {
-	case atom.Scalar != nil: // also an untyped value, such as a quantity
-	case atom.List != nil && atom.List.ElementRelationship == smdschema.Associative:
-		visitMapTypes(s, atom.List.ElementType, below(path, fieldpath.IndexElement(0)), visit)
-	case atom.Map != nil:
-		isAtomic := atom.Map.ElementRelationship == smdschema.Atomic
-		if len(path) > 0 {
-			visit(path, isAtomic)
-		}
-		for _, field := range atom.Map.Fields {
-			if isStatus := len(path) == 0 && field.Name == "status"; !isAtomic && !isStatus {
-				visitMapTypes(s, field.Type, below(path, fieldpath.FieldNameElement(field.Name)), visit)
-			}
-		}
-	}
+// placedType is a type of client-go's schema, with the path of its values. It is generic because the
+// major version of the schema's package differs between the supported versions of client-go.
+type placedType[Ref any] struct {
+	ref  Ref
+	path fieldpath.Path
+}
+
+func typeAt[Ref any](ref Ref, path fieldpath.Path) []placedType[Ref] {
+	return []placedType[Ref]{{ref, path}}
 }
