@@ -24,7 +24,10 @@ func informerGoroutines() (stacks []string) {
 	all = all[:runtime.Stack(all, true)]
 	for stack := range strings.SplitSeq(string(all), "\n\n") {
 		isHarks := strings.Contains(stack, "hark/internal/informer.") || strings.Contains(stack, "hark/internal/dropin.")
-		if isHarks || strings.Contains(stack, "StreamWatcher") {
+
+		// client-go 0.38 has a second goroutine for a watch, which reads the transport's empty body.
+		isSecondOfWatch := strings.Contains(stack, "created by k8s.io/client-go/rest/watch.")
+		if isHarks && !isSecondOfWatch || strings.Contains(stack, "StreamWatcher") {
 			stacks = append(stacks, stack)
 		}
 	}

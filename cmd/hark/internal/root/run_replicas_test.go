@@ -245,8 +245,9 @@ func TestRun_servesTheMetricsOfTheBoard(t *testing.T) {
 		for _, name := range names {
 			name = strings.TrimSuffix(name, "_bucket")
 
-			// hark_lease_status_reason is absent while a process works.
-			if name != "hark_lease_status_reason" && !strings.Contains(scraped, "\n# TYPE "+name+" ") {
+			// The first is absent while a process works, and the others while it has one cluster.
+			mayBeAbsent := name == "hark_lease_status_reason" || strings.HasPrefix(name, "hark_cluster_")
+			if !mayBeAbsent && !strings.Contains(scraped, "\n# TYPE "+name+" ") {
 				t.Errorf("%s asks for %s, which /metrics lacks", file, name)
 			}
 		}
