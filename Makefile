@@ -7,7 +7,7 @@ SEEDS    ?= 10000
 SEED     ?= $(HARK_SEED)
 DURATION ?= 5m
 ROUNDS   ?= 3
-# These groups of the benchmark are slow, and the README shows none of them. It does show dropin-relist.
+# These groups of the benchmark are slow, and the README shows only one figure of the fleets. It does show dropin-relist.
 ONCE     ?= tuned|cpu-(slow|fast|custom|lists)|text|dropin-[^r]|resync|wrapper|^pods|order|fleet
 # The latest release, which is newer than the one that the modules require.
 CLIENT_GO ?= v0.38.0

@@ -102,7 +102,7 @@ func benchmark(args []string) error {
 func updateDoc(o *options, lines []report.Line) error {
 	rounds := strconv.Itoa(o.rounds)
 	if o.rounds > 1 && slices.ContainsFunc(o.groups, func(g rows.Group) bool { return g.IsMeasuredOnce }) {
-		rounds += ", or 1 for slow rows that the README does not show"
+		rounds += ", or 1 for the fleets and for slow rows that the README does not show"
 	}
 	text := fmt.Sprintf("%s. Rounds: %s.\n\n%s", process.DescribeMachine(), rounds, report.Table(lines))
 
