@@ -36,7 +36,8 @@ func init() {
 		for _, variable := range slices.Sorted(slices.Values(os.Environ())) {
 			name, _, _ := strings.Cut(variable, "=")
 			varies := name == roleVariable || name == resultVariable
-			if strings.HasPrefix(name, "HARK_") && !varies {
+			isOfTheTestRun := name == "HARK_SEED" || strings.HasPrefix(name, "HARK_TEST_")
+			if strings.HasPrefix(name, "HARK_") && !varies && !isOfTheTestRun {
 				fmt.Println(variable)
 			}
 		}
